@@ -18,13 +18,23 @@ import (
 // address as they would if the host itself had moved.
 const (
 	resolveInterval = time.Minute
-	resolveTimeout  = 5 * time.Second
+	// resolveRetry applies while the node has no lease, because a new address may be the reason.
+	resolveRetry   = time.Second
+	resolveTimeout = 5 * time.Second
 )
 
 // followAdvertised moves the member whenever the name in `advertise` resolves to a new address, until ctx ends.
 func (n *Node) followAdvertised(ctx context.Context) {
-	for n.options.Advertise != "" && loop.Sleep(ctx, resolveInterval) {
-		n.checkAdvertised(ctx)
+	checkedAt := time.Now()
+	for n.options.Advertise != "" && loop.Sleep(ctx, resolveRetry) {
+		member := n.RunningMember()
+		switch {
+		case time.Since(checkedAt) >= resolveInterval:
+			checkedAt = time.Now()
+			n.checkAdvertised(ctx)
+		case member != nil && !member.HasLease():
+			_ = n.resolveAdvertised(ctx) // A lasting failure is logged once a minute.
+		}
 	}
 }
 

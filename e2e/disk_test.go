@@ -62,6 +62,24 @@ func blockDisk(t *testing.T, h *lab.Host) string {
 	return dir
 }
 
+// Logs have filled the disks of all nodes, which then restart in turn. The cluster keeps serving and accepts commands.
+func TestRestartsOnFullDisks(t *testing.T) {
+	t.Parallel()
+	lab.Require(t)
+	s, mounts := formOnDisks(t, 3, func(h *lab.Host) string { return blockDisk(t, h) })
+	s.apply(harness.Group("web", web4.String()+"/24"))
+	w := s.watch(web4)
+	for _, n := range s.Nodes {
+		w.step("%s restarts on a full disk", n)
+		s.Must(n.Terminate(s.Wait()))
+		s.shell("sh", "-c", `cat /dev/zero >"$0/log"; sync -f "$0"; dd if=/dev/zero of="$0/rest" bs=1k; true`, mounts.at(n))
+		s.Must(n.Start(s.Wait()))
+		s.awaitHealthy()
+		s.move("web", n)
+		w.awaitHeld("web", n, web4)
+	}
+}
+
 // shell runs a command on the machine with the lab. Exit status 1 of e2fsck means that it has repaired something.
 func (s *scenario) shell(name string, args ...string) string {
 	s.Helper()

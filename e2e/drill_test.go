@@ -20,11 +20,11 @@ func TestDrill(t *testing.T) {
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Config: config}))
 	s.awaitHealthy()
 	script(t, dir, "prepare", "sleep 0.1")
-	script(t, dir, "fault", "echo no mail server; exit 7")
+	script(t, dir, "backup", `[ "$VIPD_PREVIOUS" != MASTER ] || { echo no mail server; exit 7; }`)
 	g := harness.Group("web", web4.String()+"/24")
 	g.Preempt = false
 	g.Prepare = &state.Hook{Path: dir + "/prepare", Timeout: waitTimeout}
-	g.Notify = &state.Notify{Fault: &state.ScriptCheck{Path: dir + "/fault"}, Timeout: waitTimeout}
+	g.Notify = &state.Notify{Backup: &state.ScriptCheck{Path: dir + "/backup"}, Timeout: waitTimeout}
 	s.apply(g)
 	w := s.watch(web4)
 	holder := s.holder("web")
@@ -54,7 +54,7 @@ func TestDrill(t *testing.T) {
 	for _, run := range result.Hooks {
 		hooks = append(hooks, fmt.Sprintf("%s on %s %s", run.Hook, run.Node, run.Result))
 	}
-	for _, want := range []string{"prepare on " + failover.Holder + " succeeded", "notify FAULT on " + holder.Name + " failed"} {
+	for _, want := range []string{"prepare on " + failover.Holder + " succeeded", "notify BACKUP on " + holder.Name + " failed"} {
 		if !slices.Contains(hooks, want) {
 			s.Errorf("the hooks are %q, want %q among them", hooks, want)
 		}

@@ -21,16 +21,13 @@ type notification struct {
 	generation      uint64
 }
 
-// notifications returns the log of a node's notify script. On a loaded machine a node may lose its lease for a moment, which is
-// a FAULT. This function omits such changes and the return to the previous role.
+// notifications returns the log of a node's notify script.
 func (s *scenario) notifications(dir string, n *harness.Node) (list []notification) {
 	s.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, n.Name))
 	if err != nil && !os.IsNotExist(err) {
 		s.Fatal(err)
 	}
-	var faulty bool
-	var before string // the state before the FAULT
 	for line := range strings.Lines(string(text)) {
 		var t notification
 		var group, previous string
@@ -38,16 +35,7 @@ func (s *scenario) notifications(dir string, n *harness.Node) (list []notificati
 			s.Fatalf("invalid line in the log of %s: %q: %v", n, line, err)
 		}
 		t.previous = strings.Trim(previous, "<>")
-		afterFault := faulty
-		if afterFault {
-			t.previous = before
-		}
-		faulty = t.state == "FAULT"
-		if faulty {
-			before = t.previous
-		} else if !afterFault || t.state != before {
-			list = append(list, t)
-		}
+		list = append(list, t)
 	}
 	return list
 }
@@ -122,6 +110,13 @@ echo "$VIPD_GROUP $VIPD_STATE $VIPD_SERIAL <$VIPD_PREVIOUS>" >> `+dir+`/$VIPD_NO
 		return nil
 	})
 	awaitRoute(first)
+	w.step("another program removes the route")
+	removedAt := time.Now()
+	s.ip(first, "route", "delete", "203.0.113.0/24")
+	awaitRoute(first)
+	if took := time.Since(removedAt); took > failoverLimit {
+		s.Errorf("the route was restored after %v, want at most %v", took, failoverLimit)
+	}
 	before := s.notifications(dir, first)
 	previousGeneration := before[len(before)-1].generation
 	s.Must(os.Remove(filepath.Join(dir, first.Name)))

@@ -28,6 +28,7 @@ mode /usr/share/vipd/attach/aws 'root:root 755'
 mode /usr/lib/systemd/system/vipd.service 'root:root 644'
 mode /usr/lib/systemd/system/vipd-guard.service 'root:root 644'
 mode /usr/lib/systemd/system/vipd-bonds.service 'root:root 644'
+mode /usr/lib/systemd/system/vipd-handover.service 'root:root 644'
 [ "$(getent passwd vipd | cut -d: -f6,7)" = /var/lib/vipd:/usr/sbin/nologin ] || fail "user: $(getent passwd vipd)"
 [ "$(id -Gn vipd-script)" = vipd-script ] || fail "the scripts' user: $(id vipd-script)"
 [ "$(id -Gn vipd-http)" = vipd-http ] || fail "the HTTP listener's user: $(id vipd-http)"

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"sync"
@@ -27,6 +28,19 @@ type hostDisk struct{}
 func (hostDisk) Sync(f *os.File) error           { return f.Sync() }
 func (hostDisk) SyncData(f *os.File) error       { return unix.Fdatasync(int(f.Fd())) }
 func (hostDisk) Commit(write func() error) error { return write() }
+
+// Reserve allocates blocks beyond the end of a file, unless the file system cannot do that.
+func (hostDisk) Reserve(path string, size int64) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	err = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, size)
+	if errors.Is(err, errors.ErrUnsupported) {
+		err = nil
+	}
+	return errors.Join(err, f.Close())
+}
 
 // SlowWrite is the typical sync duration from which a disk counts as slow.
 const SlowWrite = 50 * time.Millisecond
@@ -69,6 +83,14 @@ func (d *timedDisk) syncData(f *os.File) error {
 
 func (d *timedDisk) commit(write func() error) error {
 	return d.measure(syncsPerCommit, func() error { return d.disk.Commit(write) })
+}
+
+// reserve lets a file grow to size even if the disk fills up in the meantime. Simulated disks need not support that.
+func (d *timedDisk) reserve(path string, size int64) error {
+	if disk, ok := d.disk.(interface{ Reserve(string, int64) error }); ok {
+		return disk.Reserve(path, size)
+	}
+	return nil
 }
 
 // measure runs do, which performs the given number of syncs, and records their duration.

@@ -7,20 +7,25 @@ import (
 	"hash/fnv"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+	"golang.org/x/sys/unix"
 )
 
 const (
 	boltLockTimeout = time.Second
 	boltFirstSize   = 1 << 20 // avoids the extra sync of growing a small file
+	// logReserve is the space that is allocated beyond the end of the log. It takes thousands of ordinary entries.
+	logReserve = 4 << 20
 )
 
 // openLog copies Raft's log to a new file and opens that. When bbolt opens a damaged file for writing, it panics in a
-// goroutine of its own, where the panic cannot be recovered. Reading and rewriting the entries avoids that.
+// goroutine of its own, where the panic cannot be recovered. Reading and rewriting the entries avoids that. If the disk has
+// no room for a copy, openLog keeps the file whose entries it has just verified, with the space that was reserved for it.
 //
 // The log is created before the identity, so a missing log is damage if the node has an identity.
 func (d *Dir) openLog(voter *voterFile, writes *writeGuard) (*logStore, error) {
@@ -36,11 +41,45 @@ func (d *Dir) openLog(voter *voterFile, writes *writeGuard) (*logStore, error) {
 		return nil, err
 	}
 	s := &logStore{write: newDiskLock(), path: path, disk: d.disk, voter: voter, writes: writes}
-	if err := d.disk.commit(func() error { return s.rewrite(logs) }); err != nil {
+	err := d.disk.commit(func() error { return s.rewrite(logs) })
+	if err != nil {
 		_ = os.Remove(temporary(path)) // best effort: the next start overwrites it
+	}
+	if isFull(err) && exists(path) {
+		err = d.disk.commit(func() error { return s.reopen(logs) })
+	}
+	if err != nil {
 		return nil, fmt.Errorf("rewrite Raft's log: %w", err)
 	}
 	return s, nil
+}
+
+// isFull reports whether a write has failed for lack of space. bbolt passes on some errors only as text.
+func isFull(err error) bool {
+	text := fmt.Sprint(err)
+	return strings.Contains(text, unix.ENOSPC.Error()) || strings.Contains(text, unix.EDQUOT.Error())
+}
+
+// reopen opens the log's existing file, which has these entries.
+func (s *logStore) reopen(logs []*raft.Log) (err error) {
+	var ends span
+	for _, l := range logs {
+		if err := ends.add(l); err != nil {
+			return damaged(s.path, err)
+		}
+	}
+	s.setEnds(ends)
+	s.bolt, err = openBolt(s.path)
+	return err
+}
+
+func openBolt(path string) (*raftboltdb.BoltStore, error) {
+	return raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
+		Timeout:         boltLockTimeout,
+		NoFreelistSync:  true, // bbolt rebuilds the list when it opens the file
+		FreelistType:    bbolt.FreelistMapType,
+		InitialMmapSize: boltFirstSize,
+	}})
 }
 
 // checkLog checks that the log and the voter file are consistent. Raft writes a term before any entry of that term.
@@ -96,12 +135,7 @@ func (s *logStore) rewrite(logs []*raft.Log) (err error) {
 	if err := os.RemoveAll(name); err != nil {
 		return err
 	}
-	s.bolt, err = raftboltdb.New(raftboltdb.Options{Path: name, BoltOptions: &bbolt.Options{
-		Timeout:         boltLockTimeout,
-		NoFreelistSync:  true, // bbolt rebuilds the list when it opens the file
-		FreelistType:    bbolt.FreelistMapType,
-		InitialMmapSize: boltFirstSize,
-	}})
+	s.bolt, err = openBolt(name)
 	if err != nil {
 		return err
 	}
@@ -114,6 +148,12 @@ func (s *logStore) rewrite(logs []*raft.Log) (err error) {
 	err = errors.Join(err, readErr)
 	if err == nil {
 		err = writeFile(s.disk, name, data)
+	}
+	if err == nil {
+		err = s.disk.reserve(name, int64(len(data))+logReserve)
+		if isFull(err) && !exists(s.path) {
+			err = nil // There is no older file whose reserve would be worth keeping.
+		}
 	}
 	if err == nil {
 		err = os.Rename(name, s.path)

@@ -30,6 +30,14 @@ type voterState struct {
 	LogEnd     uint64        `json:"log_end"`             // Raft's log reaches at least to this entry
 	Opened     uint64        `json:"opened,omitempty"`    // how often the file was opened
 	LastQuorum LastQuorum    `json:"last_quorum,omitzero"`
+	Applied    Entry         `json:"applied,omitzero"` // see voterFile.Applied
+}
+
+// Entry identifies an entry of Raft's log, and by its checksum all entries before it.
+type Entry struct {
+	Term     uint64 `json:"term"`
+	Index    uint64 `json:"index"`
+	Checksum uint64 `json:"checksum"`
 }
 
 // LastQuorum records when this node last had a quorum, by its wall clock, and in which boot. It is saved only along
@@ -83,6 +91,7 @@ type voterFile struct {
 	write  diskLock      // serializes writers
 
 	lastQuorum atomic.Pointer[LastQuorum]
+	applied    atomic.Pointer[Entry]
 	state      atomic.Pointer[voterState]
 }
 
@@ -119,6 +128,7 @@ func openVoterFile(disk *timedDisk, path string) (*voterFile, error) {
 	v := &voterFile{disk: disk, write: newDiskLock(), file: f}
 	v.logEnd.Store(s.LogEnd)
 	v.lastQuorum.Store(&s.LastQuorum)
+	v.applied.Store(&s.Applied)
 	v.state.Store(&s)
 	if err := v.change(func(s *voterState) { s.Opened++ }); err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -139,6 +149,7 @@ func (v *voterFile) change(change func(*voterState)) error {
 	next.Sequence++
 	next.LogEnd = v.logEnd.Load()
 	next.LastQuorum = *v.lastQuorum.Load()
+	next.Applied = *v.applied.Load()
 	slot, err := next.marshal()
 	if err != nil {
 		return fmt.Errorf("write %s: %w", v.file.Name(), err)
@@ -175,6 +186,12 @@ func (v *voterFile) LastQuorum() LastQuorum { return *v.lastQuorum.Load() }
 
 // SetLastQuorum records that this node has a quorum now. The value is saved with the next write.
 func (v *voterFile) SetLastQuorum(now LastQuorum) { v.lastQuorum.Store(&now) }
+
+// Applied returns the last value passed to SetApplied, or the one on disk at startup.
+func (v *voterFile) Applied() Entry { return *v.applied.Load() }
+
+// SetApplied records an entry that is known to be committed. The value is saved with the next write.
+func (v *voterFile) SetApplied(entry Entry) { v.applied.Store(&entry) }
 
 // LastQuorumIsStale reports whether the LastQuorum on disk is older than the current one by at least the given time.
 func (v *voterFile) LastQuorumIsStale(by time.Duration) bool {

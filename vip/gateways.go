@@ -26,11 +26,7 @@ func (*Host) Gateways() (gateways []netip.Addr, err error) {
 			err = errors.Join(err, fmt.Errorf("look up the default route: %w", lookupErr))
 		}
 		for _, r := range routes {
-			gw := r.Gw
-			if via, ok := r.Via.(*netlink.Via); ok {
-				gw = via.Addr
-			}
-			if ip, ok := netip.AddrFromSlice(gw); ok {
+			if ip, ok := netip.AddrFromSlice(nextHop(r)); ok {
 				gateways = append(gateways, ip.Unmap())
 			}
 		}

@@ -2,6 +2,7 @@ package vip
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 )
 
@@ -25,6 +27,9 @@ func WatchNetlink(
 	}
 	defer socket.Close()
 	defer context.AfterFunc(ctx, socket.Close)() // ends Receive
+	if err := SetFilter(socket.GetFd(), routeFilter()); err != nil {
+		return fmt.Errorf("watch the host's network: %w", err)
+	}
 	for {
 		interval, err := poll()
 		if err != nil {
@@ -40,6 +45,29 @@ func WatchNetlink(
 		case err != nil:
 			return fmt.Errorf("watch the host's network: %w", err)
 		}
+	}
+}
+
+// routeFilter returns a socket filter that rejects new routes and rules, and the removal of routes that are not vipd's. A
+// router with a full BGP table would otherwise wake the daemon thousands of times a second.
+func routeFilter() []bpf.Instruction {
+	const (
+		typeOffset     = 4                       // in struct nlmsghdr
+		protocolOffset = unix.SizeofNlMsghdr + 5 // rtm_protocol in struct rtmsg
+	)
+	// BPF loads in network byte order, whereas netlink headers are in the machine's.
+	messageType := func(t uint16) uint32 {
+		return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, t)))
+	}
+	return []bpf.Instruction{
+		bpf.LoadAbsolute{Off: typeOffset, Size: 2},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: messageType(unix.RTM_NEWROUTE), SkipTrue: 5},    // reject
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: messageType(unix.RTM_NEWRULE), SkipTrue: 4},     // reject
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: messageType(unix.RTM_DELROUTE), SkipTrue: 2}, // accept
+		bpf.LoadAbsolute{Off: protocolOffset, Size: 1},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: mark, SkipTrue: 1}, // reject
+		bpf.RetConstant{Val: 1 << 18},
+		bpf.RetConstant{Val: 0},
 	}
 }
 

@@ -9,11 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watched are the groups of notifications about links and addresses.
-var watched = []uint{unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR}
+// watched are the groups of notifications about links, addresses, routes and rules.
+var watched = []uint{
+	unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR,
+	unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE,
+}
 
 // Watch sends to changed at once, and whenever something other than this Host changes an address or interface in the
-// network namespace of the calling thread. It returns ctx's error when ctx ends. It never blocks on changed: use a
+// network namespace of the calling thread. It also sends when a rule or one of vipd's routes is removed.
+// It returns ctx's error when ctx ends. It never blocks on changed: use a
 // channel with a buffer of one, in which several changes become one.
 func (h *Host) Watch(ctx context.Context, changed chan<- struct{}) error {
 	return WatchNetlink(ctx, watched, h.isExternal, func() (time.Duration, error) {

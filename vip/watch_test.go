@@ -21,7 +21,8 @@ func subscribe(t *testing.T, groups ...uint) func() []syscall.NetlinkMessage {
 	t.Helper()
 	s, err := nl.Subscribe(unix.NETLINK_ROUTE, groups...)
 	if err == nil {
-		err = errors.Join(s.SetReceiveTimeout(&unix.Timeval{Usec: 20_000}), s.SetReceiveBufferSize(1<<20, true))
+		err = errors.Join(s.SetReceiveTimeout(&unix.Timeval{Usec: 20_000}), s.SetReceiveBufferSize(1<<20, true),
+			SetFilter(s.GetFd(), routeFilter()))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -61,6 +62,30 @@ func TestExternalChangesAreReported(t *testing.T) {
 		nstest.IP(t, command)
 		if _, external := notified(); len(external) == 0 {
 			t.Errorf("%s: not reported", command)
+		}
+	}
+}
+
+// Of all changes to routes and rules, only those that can undo vipd's work are reported.
+func TestRemovedRoutesAndRulesAreReported(t *testing.T) {
+	h := openHost(t)
+	notified := externalChanges(t, h)
+	for _, step := range []struct {
+		command  string
+		reported bool
+	}{
+		{"route add 203.0.113.0/24 dev eth0 proto bgp", false},
+		{"route delete 203.0.113.0/24", false},
+		{"route add 203.0.113.0/24 dev eth0 proto 118", false},
+		{"route delete 203.0.113.0/24", true},
+		{"route add blackhole 2001:db8::/64 proto 118", false},
+		{"route delete blackhole 2001:db8::/64", true},
+		{"rule add to 203.0.113.0/24 table 7 protocol 118", false},
+		{"rule delete to 203.0.113.0/24", true},
+	} {
+		nstest.IP(t, step.command)
+		if _, external := notified(); (len(external) > 0) != step.reported {
+			t.Errorf("%s: %d notifications, want some: %t", step.command, len(external), step.reported)
 		}
 	}
 }

@@ -78,6 +78,7 @@ func (s *Server) Register(h api.Handlers) {
 	on(h, s, handler.Drill)
 	on(h, s, handler.Pause)
 	on(h, s, handler.RestartHold)
+	on(h, s, handler.HandOver)
 	on(h, s, handler.Remove)
 	on(h, s, handler.Evict)
 	on(h, s, handler.SetRole)

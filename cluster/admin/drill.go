@@ -252,13 +252,14 @@ func (h handler) awaitHooks(
 	}
 }
 
-// queryHooks asks all running hosts which hooks they have started during a drill.
+// queryHooks asks the drill's node and all running hosts which hooks they have started during a drill.
 func (h handler) queryHooks(ctx context.Context, d *state.Drill) (runs []api.HookRun, unreported []string) {
 	ctx, cancel := context.WithTimeout(ctx, hookQueryTimeout)
 	defer cancel()
 	view := h.Replica.View()
-	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(view.Running())), func(name string) bool {
-		return view.Nodes[name].IsWitness()
+	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(view.Nodes)), func(name string) bool {
+		isRunning := view.Nodes[name].Live() || name == d.Node // The log may not have recorded its return yet.
+		return !isRunning || view.Nodes[name].IsWitness()
 	})
 	type response struct {
 		runs []api.HookRun

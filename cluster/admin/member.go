@@ -46,11 +46,13 @@ type Lease interface {
 	AdoptionPending() bool
 }
 
-// Local provides the facts that only this node knows. [wiring.Member] implements it and documents the methods.
+// Local provides what only this node knows or can do. [wiring.Member] implements it and documents the methods.
 type Local interface {
 	SnapshotInput() status.Input
 	ActiveGroups() map[string]uint64
+	ReleaseGroups(ctx context.Context, progress api.Progress) error
 	FenceTimeLeft() time.Duration
+	KeptUntil() promise.Instant
 	DroppedPackets() map[string]uint64
 	TokenPeers() []storage.Peer
 }

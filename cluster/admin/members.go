@@ -67,10 +67,24 @@ func (s *Server) CheckLeave() error {
 
 // refuseOutage returns an error if a group that has a holder now would not be served after the loss of a node.
 func (h handler) refuseOutage(node string, loss status.Loss) error {
-	if outages := describeOutages(status.OutagesWithout(h.rankedInput(), node, loss)); outages != "" {
-		return fmt.Errorf("without %s, %s; use --force to proceed anyway", node, outages)
+	in := h.rankedInput()
+	if in.State.Nodes[node] == nil {
+		return unknownNode(node)
 	}
-	return nil
+	outages := status.OutagesWithout(in, node, loss)
+	if len(outages) == 0 {
+		return nil
+	}
+	remedy := "use --force to proceed anyway"
+	costsQuorum := func(o api.Outage) bool { return strings.HasSuffix(o.Reason, status.NoQuorum) }
+	switch {
+	case !slices.ContainsFunc(outages, costsQuorum):
+	case len(in.State.Voters.Names) < 3:
+		remedy = "add a witness, set `on_quorum_loss: vrrp`, or " + remedy
+	default:
+		remedy = "first bring back the missing voters, which `vipctl status` names, or " + remedy
+	}
+	return fmt.Errorf("without %s, %s; %s", node, describeOutages(outages), remedy)
 }
 
 // describeOutages returns "" if there are no outages.

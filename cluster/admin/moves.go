@@ -133,6 +133,9 @@ func expectedGenerations(view *state.State, g *state.Group) (groups []state.Expe
 // Drain drains or undrains a node. A drain returns when the node has released all its groups.
 func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
 	command := state.Command{Drain: &state.Drain{Node: r.Node, On: r.On}}
+	if r.DryRun {
+		return api.None{}, h.refuseOutage(r.Node, status.Drain)
+	}
 	if !r.On {
 		return api.None{}, h.Proposer.Commit(ctx, command)
 	}
@@ -168,6 +171,11 @@ func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Pro
 		return api.None{}, fmt.Errorf("%s is drained, but has not released all its groups yet: %w", r.Node, err)
 	}
 	return api.None{}, nil
+}
+
+// HandOver releases all groups of this node, whose host is about to stop its services.
+func (h handler) HandOver(ctx context.Context, _ api.HandOverRequest, progress api.Progress) (api.None, error) {
+	return api.None{}, h.Local.ReleaseGroups(ctx, progress)
 }
 
 // Pause pauses or resumes automatic moves.

@@ -88,7 +88,7 @@ func (r holdRequest) validate() error {
 }
 
 // awaitExtendedLease records the extension in the replicated state, so that the leader postpones changes of the
-// voters, and then waits until a quorum has granted it.
+// voters, and then waits until a quorum has granted it and the fence has been extended.
 func (h handler) awaitExtendedLease(ctx context.Context, duration time.Duration, until promise.Instant) error {
 	extend := &state.ExtendLease{Node: h.Self.Node, Lease: duration}
 	if self := h.Self.EntryIn(h.Replica.View()); self != nil {
@@ -98,7 +98,7 @@ func (h handler) awaitExtendedLease(ctx context.Context, duration time.Duration,
 	if err := h.Proposer.Commit(ctx, state.Command{ExtendLease: extend}); err != nil {
 		return fmt.Errorf("record the restart-hold: %w", err)
 	}
-	for h.Lease.Status().Expiry.Before(until.Add(-holdSlack)) {
+	for h.Local.KeptUntil().Before(until.Add(-holdSlack)) {
 		if !h.Lease.HasLease() {
 			return errors.New("this node lost its quorum while extending the lease")
 		}

@@ -150,6 +150,8 @@ func IsCommand(request any) bool {
 		return r.Consistent
 	case ApplyRequest:
 		return !r.DryRun
+	case DrainRequest:
+		return !r.DryRun
 	case ProfileRequest:
 		return r.Set != nil
 	case VotersRequest:

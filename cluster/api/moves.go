@@ -18,7 +18,9 @@ type MoveRequest struct {
 type DrainRequest struct {
 	Node  string `json:"node"`
 	On    bool   `json:"on"`
-	Force bool   `json:"force,omitempty"` // drain even if a group would have no holder
+	Force bool   `json:"force,omitempty"` // drain even if a group would be down without the node
+	// DryRun only tests whether the drain would be refused.
+	DryRun bool `json:"dry_run,omitempty"`
 }
 
 // PauseRequest pauses automatic moves, changes the reason or duration of the pause, or ends it.
@@ -32,6 +34,10 @@ type PauseRequest struct {
 type PauseResult struct {
 	Paused *state.Pause `json:"paused"` // nil if automatic moves are enabled
 }
+
+// HandOverRequest makes this node release all its groups before its host shuts down. The node keeps voting, and holds no
+// group until its daemon is restarted.
+type HandOverRequest struct{}
 
 // RestartHoldRequest extends this node's lease once, so that its daemon can restart without releasing addresses.
 type RestartHoldRequest struct {

@@ -39,6 +39,7 @@ func (DrillPlanRequest) verb() verb[DrillPlan]           { return "drill-plan" }
 func (DrillRequest) verb() verb[DrillResult]             { return "drill" }
 func (PauseRequest) verb() verb[PauseResult]             { return "pause" }
 func (RestartHoldRequest) verb() verb[RestartHoldResult] { return "restart-hold" }
+func (HandOverRequest) verb() verb[None]                 { return "hand-over" }
 func (ReloadRequest) verb() verb[Reloaded]               { return "reload" }
 func (InitRequest) verb() verb[MemberResult]             { return "init" }
 func (JoinRequest) verb() verb[MemberResult]             { return "join" }

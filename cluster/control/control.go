@@ -36,7 +36,6 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
-	"vipd/cluster/script"
 	"vipd/vip"
 	"vipd/vip/iproute"
 )
@@ -48,6 +47,7 @@ type Kernel interface {
 	Probe(
 		ctx context.Context, name string, ips []netip.Addr, members []net.HardwareAddr,
 	) (map[netip.Addr]net.HardwareAddr, error)
+	PathTo(netip.Addr) ([]netip.Addr, error)
 	SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error)
 	ResetConnections([]vip.Address) (int, error)
 	LimitRouting(after time.Duration) error
@@ -55,15 +55,16 @@ type Kernel interface {
 
 // Options configure a [Control].
 type Options struct {
-	Core     core.Services
-	Clock    platform.Clock
-	Log      *slog.Logger
-	Metrics  prometheus.Registerer
-	Kernel   Kernel
-	Links    *bond.Monitor
-	Programs script.Executor // runs the scripts that need no lease
+	Core    core.Services
+	Clock   platform.Clock
+	Log     *slog.Logger
+	Metrics prometheus.Registerer
+	Kernel  Kernel
+	Links   *bond.Monitor
 	// IsWitness reports whether this node has the keys of a witness.
 	IsWitness func() bool
+	// IsBooting reports whether the host is still starting its services. It may be nil.
+	IsBooting func() bool
 	// HasAddress reports whether an address is configured on this host.
 	HasAddress func(netip.Addr) (bool, error)
 	// Dial connects to a peer's cluster port.
@@ -82,6 +83,7 @@ type Control struct {
 	tcpProbe     *probe.TCP
 	segmentProbe *probe.Segment
 	vipProbe     *probe.VIP
+	paths        *probe.Paths
 
 	// The leader's duties.
 	Nodes      leader.Nodes
@@ -141,7 +143,7 @@ func (c *Control) addHealth() {
 		Node:     self.Node,
 		Log:      o.Log,
 		Replica:  c.core.Raft,
-		Scripts:  o.Programs,
+		Scripts:  c.core.Scripts,
 		Host:     c.core.Host,
 		Bonds:    o.Links,
 		Metrics:  o.Metrics,
@@ -149,6 +151,9 @@ func (c *Control) addHealth() {
 	})
 	c.udpProbe = probe.NewUDP(probe.UDPOptions{Node: self.Node, Clock: o.Clock, Replica: c.core.Raft, OnChange: outdated})
 	c.tcpProbe = probe.NewTCP(probe.TCPOptions{Self: self, Replica: c.core.Raft, Dial: o.Dial, OnChange: outdated})
+	c.paths = probe.NewPaths(probe.PathsOptions{
+		Node: self.Node, Replica: c.core.Raft, PathTo: o.Kernel.PathTo, OnChange: outdated,
+	})
 	c.segmentProbe = probe.NewSegment(probe.SegmentOptions{
 		Node:      self.Node,
 		ClusterID: c.core.ClusterID,
@@ -213,7 +218,7 @@ func (c *Control) Run(ctx context.Context) error {
 	defer c.options.Links.OnChange(func([]string) {})
 	return loop.RunAll(ctx,
 		// Health.
-		c.reporter.Run, c.Checks.Run, c.tcpProbe.Run, c.segmentProbe.Run, c.vipProbe.Run,
+		c.reporter.Run, c.Checks.Run, c.tcpProbe.Run, c.paths.Run, c.segmentProbe.Run, c.vipProbe.Run,
 		// The leader's duties.
 		c.leadership.Run,
 		// Addresses, virtual routers and hooks.

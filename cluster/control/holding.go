@@ -98,7 +98,7 @@ func (c *Control) addHolder() {
 }
 
 func (c *Control) scripts() observedScripts {
-	return observedScripts{Executor: c.options.Programs, leased: c.core.Hooks, control: c}
+	return observedScripts{Executor: c.core.Scripts, control: c}
 }
 
 // addHooks creates the components that follow the served groups.
@@ -179,7 +179,7 @@ func (c *Control) reportHolding(report *health.Report) {
 	}
 	report.GroupProblems = merge(routers.Obstacles, held.Ineligible)
 	report.Refused = merge(held.Refused, attach.Refused)
-	report.Avoided = merge(held.Avoided, attach.Avoided, c.Drills.Avoided())
+	report.Avoided = merge(c.avoidedWhileBooting(), held.Avoided, attach.Avoided, c.Drills.Avoided())
 
 	report.Conditions = append(report.Conditions, c.fenceConditions()...)
 	// One cause often affects every group, so each list is cut to keep the report within a datagram.
@@ -189,6 +189,19 @@ func (c *Control) reportHolding(report *health.Report) {
 	} {
 		report.Conditions = append(report.Conditions, conditions[:min(len(conditions), maxConditions)]...)
 	}
+}
+
+// avoidedWhileBooting keeps a host from preempting before its services have started. It may still take a group that no
+// other node can hold.
+func (c *Control) avoidedWhileBooting() map[string]string {
+	if c.options.IsBooting == nil || !c.options.IsBooting() {
+		return nil
+	}
+	avoided := map[string]string{}
+	for group := range c.core.Raft.View().Groups {
+		avoided[group] = "its host is still booting"
+	}
+	return avoided
 }
 
 func (c *Control) fenceConditions() []condition.Condition {

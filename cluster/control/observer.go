@@ -5,7 +5,6 @@ import (
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/serving"
-	"vipd/cluster/core"
 	"vipd/cluster/script"
 )
 
@@ -34,28 +33,15 @@ func (noObserver) Takeovers([]serving.Takeover)                     {}
 func (noObserver) ScriptStarted(script.Command) func(string, error) { return func(string, error) {} }
 func (noObserver) Outages() map[string]health.Outage                { return nil }
 
-// observedScripts runs hooks, with or without the lease, and tells the Observer about them.
+// observedScripts runs hooks, and tells the Observer about them.
 type observedScripts struct {
 	script.Executor
-	leased  core.Hooks
 	control *Control
 }
 
 func (s observedScripts) Exec(ctx context.Context, c script.Command) (string, error) {
-	return s.observe(c, func() (string, error) { return s.Executor.Exec(ctx, c) })
-}
-
-func (s observedScripts) Prepare(ctx context.Context, group string, c script.Command) (string, error) {
-	return s.observe(c, func() (string, error) { return s.leased.Prepare(ctx, group, c) })
-}
-
-func (s observedScripts) Release(ctx context.Context, group string, c script.Command) (string, error) {
-	return s.observe(c, func() (string, error) { return s.leased.Release(ctx, group, c) })
-}
-
-func (s observedScripts) observe(c script.Command, run func() (string, error)) (string, error) {
 	exited := s.control.observer.ScriptStarted(c)
-	output, err := run()
+	output, err := s.Executor.Exec(ctx, c)
 	exited(output, err)
 	return output, err
 }

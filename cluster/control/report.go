@@ -50,6 +50,7 @@ func (c *Control) addProbes(report *health.Report) {
 	}
 	report.TCPUnreachable = c.tcpProbe.Unreachable()
 	report.UDPUnreachable = c.udpProbe.Unreachable()
+	report.RoutedThrough = c.paths.ThroughGroups()
 	report.FailedProbes = c.vipProbe.Failures()
 
 	segments := c.segmentProbe.Status()

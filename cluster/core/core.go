@@ -273,7 +273,7 @@ func (c *Core) Run(ctx context.Context) error {
 		c.mux.Run, c.serveCalls, c.Peers.Run, c.Progress.Run, c.Rotator.Run,
 		c.Membership.VerifyAtStartup, c.maintainMembership, c.watchSuccessors,
 		// The log.
-		c.leadership.Run, c.configuration.Run, c.watchDisk,
+		c.leadership.Run, c.configuration.Run, c.watchDisk, c.rememberSpec,
 		// The lease.
 		c.Lease.Run, c.registrar.Run, c.server.Run, c.announcer.Run, c.watchFence, c.host.StoreGuard,
 	)

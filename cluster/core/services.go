@@ -37,7 +37,7 @@ type Services struct {
 	Lease    Lease
 	Gate     Gate
 	Server   Server
-	Hooks    Hooks
+	Scripts  script.Executor // see [lease.Hooks]
 	Fallback Fallback
 	Host     Host
 	Disk     Disk
@@ -112,12 +112,6 @@ type Server interface {
 	Conflicts() []announce.Conflict
 }
 
-// Hooks runs scripts under the lease; see [lease.Hooks].
-type Hooks interface {
-	Prepare(ctx context.Context, group string, c script.Command) (output string, err error)
-	Release(ctx context.Context, group string, c script.Command) (output string, err error)
-}
-
 // Fallback lets the groups that permit it pass without a lease; see [lease.Fallback].
 type Fallback interface {
 	AllowWithoutLease(groups []string)
@@ -166,8 +160,8 @@ func (c *Core) Services() Services {
 		Lease:           c.Lease,
 		Gate:            c.Gate,
 		Server:          c.server,
-		Hooks:           lease.Hooks{Lease: c.Lease, Programs: c.options.Programs},
-		Fallback:        lease.Fallback{Clock: c.Clock, Gate: c.Gate, View: c.View},
+		Scripts:         lease.Hooks{Executor: c.options.Programs, Lease: c.Lease},
+		Fallback:        lease.Fallback{Clock: c.Clock, Gate: c.Gate, View: c.View, Status: c.Lease.Status},
 		Host:            c.host.Addresses,
 		Disk:            c.disk,
 		Network:         network{c},

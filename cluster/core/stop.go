@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/storage"
 	"vipd/vip"
@@ -31,8 +32,24 @@ func (c *Core) AnnounceStop(ctx context.Context) error {
 	return nil
 }
 
-// AddressesMayStay reports whether a restart-hold lets the addresses stay on the host when this process ends.
-func (c *Core) AddressesMayStay() bool { return c.Lease.ExtendedUntil() != 0 && c.Gate.IsOpen() }
+// KeptUntil returns until when this host would keep its lease and its addresses if the daemon stopped now.
+//
+// The lease alone does not tell. Any quorum of the voters extends the lease, but an address lasts only as long as the
+// voters that grant that very address have extended theirs, and a voter may lag behind the log or grant it to another node.
+func (c *Core) KeptUntil() promise.Instant {
+	until := c.Lease.Status().Expiry
+	if len(c.server.OnHost()) > 0 {
+		until = min(until, c.Gate.ArmedUntil())
+	}
+	return until
+}
+
+// AddressesMayStay reports whether a restart-hold lets the addresses stay on the host when this process ends. It returns
+// false if the hold is nearly over, because a handover then costs less than a restart that comes too late.
+func (c *Core) AddressesMayStay() bool {
+	outlastsLease := c.KeptUntil().Sub(c.Clock.Now()) > c.View().Profile.Lease
+	return c.Lease.ExtendedUntil() != 0 && c.Gate.IsOpen() && outlastsLease
+}
 
 // LeaveAddresses passes the lease and the addresses to the next process. Call it after Run has returned, if the gate is
 // kept for a restart. It removes the addresses instead if that fails, or if failed is not nil, and returns the error.

@@ -101,3 +101,7 @@ func (hostKernel) ResetConnections(addresses []vip.Address) (int, error) {
 func (hostKernel) Neighbors(name string) ([]netip.Addr, error) { return neighbors(name) }
 
 func (hostKernel) RemoveVirtualMACs() ([]string, error) { return vrrp.RemoveVMACs() }
+
+func (hostKernel) PathTo(destination netip.Addr) ([]netip.Addr, error) {
+	return vip.PathTo(destination)
+}

@@ -25,6 +25,8 @@ type Kernel interface {
 	RemoveFence() error
 	// WatchFence calls changed when another program may have changed the fence, until ctx ends.
 	WatchFence(ctx context.Context, changed func()) error
+	// PathTo returns the source and the next hop of packets to a destination, like [vip.PathTo].
+	PathTo(netip.Addr) ([]netip.Addr, error)
 	// LimitRouting makes the kernel drop this host's BGP and BFD packets after the given time, like [fence.Routing].
 	// The packets stay blocked until all addresses that were not refreshed have expired. Zero removes the limit.
 	LimitRouting(after time.Duration) error

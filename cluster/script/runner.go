@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -28,6 +29,16 @@ type Policy struct {
 type Executor interface {
 	Exec(ctx context.Context, c Command) (output string, err error)
 	MayRun(path string) error
+}
+
+// Variable returns the value of a variable in Env, or "".
+func (c Command) Variable(name string) string {
+	for _, entry := range c.Env {
+		if value, found := strings.CutPrefix(entry, name+"="); found {
+			return value
+		}
+	}
+	return ""
 }
 
 // Runner runs programs without the daemon's privileges, real-time scheduling, environment and file descriptors.

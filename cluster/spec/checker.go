@@ -77,8 +77,8 @@ func (c *checker) group(path string, g *state.Group) {
 	c.groupChecks(path, g)
 	c.placement(path, g)
 	if g.OnQuorumLoss == state.QuorumLossVRRP && g.VRRP == nil {
-		c.doc.Add(path+".on_quorum_loss", "the group has no vrrp section to fall back to",
-			"add `vrrp: {virtual_router_id: 51}`, or write `on_quorum_loss: release`")
+		c.doc.Add(path+".on_quorum_loss", "all 255 virtual router IDs are in use",
+			"choose one for this group with `vrrp: {virtual_router_id: 51}`, or write `on_quorum_loss: release`")
 	}
 	if g.VRRP != nil {
 		c.vrrp(path+".vrrp", g)

@@ -343,9 +343,6 @@ func TestParseRejects(t *testing.T) {
 				"addresses: [{address: 10.0.0.1, label: 'eth0:1'}]\nvrrp: {virtual_router_id: 51, virtual_mac: true}"),
 			"f:4: groups[0].addresses[0].label: with virtual_mac the address is on a macvlan interface, not on eth0: " +
 				"remove the label, or `virtual_mac`"},
-		{"on_quorum_loss without vrrp", groupWith(goodAddress + "on_quorum_loss: vrrp"),
-			"f:5: groups[0].on_quorum_loss: the group has no vrrp section to fall back to: add `vrrp: " +
-				"{virtual_router_id: 51}`, or write `on_quorum_loss: release`"},
 		{
 			"guard", groupWith(goodAddress + "guard: none"),
 			"f:5: groups[0].guard: none is not a valid choice: write one of all, arp",

@@ -41,7 +41,8 @@ groups:
   priorities: {n1: 150, n3: 0}
   # The priority of the nodes that are not listed in priorities. Default: 100
   priority: 100
-  # Whether a node with a higher priority takes the group from its holder. Default: true
+  # Whether a node with a higher priority takes the group from its holder. A holder whose prepare
+  # script is running is never preempted. Default: true, or false with prepare
   preempt: true
   # How long a node must have had the higher priority before it preempts. Default: 0s
   preempt_delay: 10s
@@ -69,8 +70,9 @@ groups:
   # default, a missing link costs 10 when a new holder is chosen, but never causes a move.
   link_weight: 20
   # What nodes without quorum do. With release, they serve nothing. With vrrp, they elect a holder
-  # by VRRP, so a network partition can cause split brain; keepalived must not run on the nodes
-  # with the same router ID. Default: release
+  # by VRRP, so the last host alive serves, but a network partition can cause split brain. Without
+  # a vrrp section, the router ID is the last byte of the first address; no other router on the
+  # network may use it. Default: release
   on_quorum_loss: vrrp
 
   # --- Routing ---

@@ -94,7 +94,10 @@ var rules = Rules{
 	"groups[].priority": {Min: 1, Max: 254, Default: DefaultPriority,
 		Remedy: "use 1 to 254; to keep a node from holding the group, give it 0 under `priorities`"},
 	"groups[].priorities": {Min: 0, Max: 254, Remedy: "use 1 to 254, or 0 for a node that never holds the group"},
-	"groups[].preempt":    {Default: true},
+	"groups[].preempt": {Default: func(in Ancestors) any {
+		g := Enclosing[state.Group](in)
+		return g.Prepare == nil || g.Balance // With a prepare script, every move is an outage for as long as it runs.
+	}},
 	"groups[].preempt_delay": {Min: time.Duration(0), Max: 1000 * time.Second, Default: time.Duration(0),
 		Remedy: "use 0s to 1000s"}, // as in keepalived
 	"groups[].link_weight":    {Min: 0, Max: 253, Remedy: "use 0 to 253; 0 ignores missing links as long as one works"},

@@ -8,7 +8,9 @@ package spec
 import (
 	"cmp"
 	_ "embed"
+	"math"
 	"slices"
+	"time"
 
 	"vipd/cluster/core/state"
 )
@@ -55,6 +57,7 @@ func Parse(file string, data []byte) (Spec, error) {
 		}
 	}
 	JoinLinks(s.Groups)
+	addFallbackRouters(s.Groups)
 	check(&s, doc)
 	if err := doc.Err(); err != nil {
 		return Spec{}, err
@@ -63,6 +66,36 @@ func Parse(file string, data []byte) (Spec, error) {
 		withoutDefaults(&s.Groups[i])
 	}
 	return s.Normal(), nil
+}
+
+// addFallbackRouters gives a virtual router to each group that has `on_quorum_loss: vrrp` but no vrrp section. Its ID is
+// the last byte of the group's first address, which is unique within a /24, or else the next ID that no group has.
+func addFallbackRouters(groups []state.Group) {
+	taken := map[uint8]bool{0: true}
+	for _, g := range groups {
+		if g.VRRP != nil {
+			taken[g.VRRP.RouterID] = true
+		}
+	}
+	for i := range groups {
+		g := &groups[i]
+		if g.OnQuorumLoss != state.QuorumLossVRRP || g.VRRP != nil || len(g.Addresses) == 0 || len(taken) > math.MaxUint8 {
+			continue
+		}
+		first := g.Addresses[0].Prefix.Addr()
+		id := first.As16()[15]
+		for taken[id] {
+			id++
+		}
+		taken[id] = true
+		g.VRRP = &state.VRRP{RouterID: id, AdvertInt: time.Second}
+		for _, ip := range g.IPs() {
+			if ip.Is4() != first.Is4() { // An advert has one address family, but the whole group follows the router.
+				g.VRRP.Excluded = append(g.VRRP.Excluded, ip)
+			}
+		}
+		g.VRRP.Version = defaultVersion(g)
+	}
 }
 
 // withoutDefaults replaces explicitly written defaults with zero values, so that equivalent groups compare equal.

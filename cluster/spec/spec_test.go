@@ -39,6 +39,46 @@ const example = `groups:
   addresses: [{address: 10.0.0.7/31, interface: eth0}, {address: "fe80::1/64", interface: eth0}]
 `
 
+// `on_quorum_loss: vrrp` needs no vrrp section, whatever addresses the groups have.
+func TestFallbackNeedsNoConfiguration(t *testing.T) {
+	s, err := Parse("f", []byte(`groups:
+- {name: a, interface: eth0, addresses: [10.0.0.50/24], on_quorum_loss: vrrp}
+- {name: b, interface: eth0, addresses: [10.0.1.50/24, "fd00::50/64"], on_quorum_loss: vrrp}
+- {name: c, interface: eth0, addresses: ["fd00::100/64"], on_quorum_loss: vrrp}
+- {name: d, interface: eth0, addresses: [10.0.0.9/24], vrrp: {virtual_router_id: 51}}
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ids []uint8
+	for _, g := range s.Groups {
+		ids = append(ids, g.VRRP.RouterID)
+	}
+	if diff := cmp.Diff([]uint8{50, 52, 1, 51}, ids); diff != "" {
+		t.Errorf("router IDs (-want +got):\n%s", diff)
+	}
+	printed, err := Marshal(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again, err := Parse("f", printed); err != nil || cmp.Diff(s, again, equateAddresses) != "" {
+		t.Errorf("%v, read again:\n%s", err, printed)
+	}
+}
+
+func TestGroupWithPrepareDoesNotPreemptByDefault(t *testing.T) {
+	const group = "groups:\n- name: a\n  interface: eth0\n  addresses: [10.0.0.1/24]\n  prepare: /etc/vipd/scripts/a\n"
+	for line, want := range map[string]bool{"": false, "  preempt: true\n": true} {
+		s, err := Parse("f", []byte(group+line))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Groups[0].Preempt; got != want {
+			t.Errorf("with %q, preempt = %t, want %t", line, got, want)
+		}
+	}
+}
+
 // Defaults that follow from `routed` and `attach` are omitted from the output.
 func TestDerivedDefaults(t *testing.T) {
 	for text, want := range map[string]state.Group{

@@ -374,7 +374,7 @@ func (c *cluster) groupStatus(g *group) api.GroupStatus {
 	if g.holder != "" && c.State.Paused == nil {
 		afterCrash := c.afterCrashOf(g.holder)
 		for _, node := range a.Next {
-			if node != g.holder && afterCrash.hasLease(node) {
+			if node != g.holder && afterCrash.mayServe(node, g) {
 				status.Next = append(status.Next, node)
 			}
 		}

@@ -282,7 +282,9 @@ func TestPlannedLosses(t *testing.T) {
 		outage bool
 	}{
 		{"drain the holder", func(*fixture) {}, "a", Drain, false},
-		{"drain the holder while the witness is down", func(f *fixture) { f.crash("w") }, "a", Drain, false},
+		{"drain the holder while the witness is down", func(f *fixture) { f.crash("w") }, "a", Drain, true},
+		{"drain the standby while the witness is down", func(f *fixture) { f.crash("w") }, "b", Drain, true},
+		{"drain the witness while it is down", func(f *fixture) { f.crash("w") }, "w", Drain, false},
 		{"drain the holder while the standby's check fails", func(f *fixture) { f.failCheck("b") }, "a", Drain, true},
 		{"drain the holder while the standby is down", func(f *fixture) { f.crash("b") }, "a", Drain, true},
 		{"remove the standby", func(*fixture) {}, "b", Removal, false},

@@ -18,11 +18,14 @@ const (
 	Crash Loss = iota
 	// Drill is like Crash, but the services on the node keep running, so no other node takes over their roles.
 	Drill
-	// Drain means that the node hands over its groups and keeps voting.
+	// Drain means that the node hands over its groups, and is then stopped for maintenance.
 	Drain
 	// Removal means that the node hands over its groups and is no longer a voter.
 	Removal
 )
+
+// NoQuorum ends the reason of every outage that a loss of quorum would cause.
+const NoQuorum = "would have no quorum"
 
 // OutagesWithout predicts which groups that have a holder now would not be served after the loss of a node. It
 // returns one Outage for each distinct reason.
@@ -54,7 +57,13 @@ func (c *cluster) faultTolerance(groups []string) *api.FaultTolerance {
 		return tolerance
 	}
 	// No single crash causes an outage. Counting further is only valid if any majority of the nodes is connected.
-	tolerance.Nodes = max(tolerance.SpareVoters, 0)
+	tolerance.Nodes = max(tolerance.SpareVoters, 1) // Without a spare voter, every group has the VRRP fallback.
+	if len(groups) == 0 {
+		tolerance.Nodes = max(tolerance.SpareVoters, 0)
+	}
+	if slices.ContainsFunc(voters, c.couldNotRejoin) {
+		tolerance.Nodes = 0
+	}
 	for _, name := range groups {
 		tolerance.Nodes = min(tolerance.Nodes, c.standbys(c.groups[name]))
 	}
@@ -62,6 +71,16 @@ func (c *cluster) faultTolerance(groups []string) *api.FaultTolerance {
 		tolerance.Nodes = min(tolerance.Nodes, 1)
 	}
 	return tolerance
+}
+
+// couldNotRejoin reports whether a voter would be lost after a restart. Its lease renewals work, but it cannot open the
+// TCP connection by which a new process registers.
+func (c *cluster) couldNotRejoin(voter string) bool {
+	unreachable := c.report(voter).TCPUnreachable
+	canConnect := func(peer string) bool {
+		return peer != voter && c.nodes[peer] == api.Alive && !slices.Contains(unreachable, peer)
+	}
+	return c.nodes[voter] == api.Alive && len(unreachable) > 0 && !slices.ContainsFunc(c.nodeNames, canConnect)
 }
 
 // fullyConnected reports whether every live node can renew its lease with every live voter.
@@ -92,8 +111,8 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 	votes := slices.Contains(c.State.Voters.Names, node)
 	var orphans []string
 	for _, name := range groups {
-		holder := c.groups[name].holder
-		if holder == node || (holder != "" && votes && !s.keepsServing(holder)) {
+		g := c.groups[name]
+		if g.holder == node || (g.holder != "" && votes && !s.keepsServing(g)) {
 			orphans = append(orphans, name)
 		}
 	}
@@ -119,16 +138,55 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 
 // hasLease reports whether a node would still have a lease.
 func (s scenario) hasLease(node string) bool {
-	if s.loss == Drain {
-		return s.nodes[node] == api.Alive
-	}
 	reached := 0
 	for _, voter := range s.voters {
-		if voter != s.lost && s.nodes[voter] == api.Alive && s.connected(node, voter) {
+		if voter != s.lost && s.nodes[voter] == api.Alive && s.connected(node, voter) && s.brokenRoute(node, voter) == "" {
 			reached++
 		}
 	}
 	return s.nodes[node] == api.Alive && reached > len(s.voters)/2
+}
+
+// brokenRoute describes how the route between two nodes depends on a virtual IP of the lost node. It returns "" if it
+// does not.
+func (s scenario) brokenRoute(a, b string) string {
+	if s.loss != Crash && s.loss != Drill {
+		return ""
+	}
+	for _, ends := range [][2]string{{a, b}, {b, a}} {
+		group := s.groups[s.routedThrough(ends[0], ends[1])]
+		if group != nil && group.holder == s.lost {
+			return fmt.Sprintf("the route from %s to %s uses an address of %s", ends[0], ends[1], group.spec.Name)
+		}
+	}
+	return ""
+}
+
+// routedThrough returns the group through whose address one node reaches another, or "".
+func (c *cluster) routedThrough(from, to string) string {
+	if report := c.Peers[from].Report; report != nil {
+		return report.RoutedThrough[to]
+	}
+	return ""
+}
+
+// whyNoQuorum says why none of the remaining nodes would have a lease.
+func (s scenario) whyNoQuorum() string {
+	for _, node := range s.nodeNames {
+		for _, voter := range s.voters {
+			if route := s.brokenRoute(node, voter); route != "" && node != s.lost && voter != s.lost {
+				return route + ", so the remaining nodes " + NoQuorum
+			}
+		}
+	}
+	return "the remaining nodes " + NoQuorum
+}
+
+// mayServe reports whether a node would have the right to serve a group: by a lease, or in the VRRP fallback. A drill
+// does not exercise the fallback.
+func (s scenario) mayServe(node string, g *group) bool {
+	fallsBack := g.spec.OnQuorumLoss == state.QuorumLossVRRP && s.loss != Drill && s.nodes[node] == api.Alive
+	return node != s.lost && (fallsBack || s.hasLease(node))
 }
 
 // isRunning reports whether a node's daemon is known to be running.
@@ -136,9 +194,9 @@ func (c *cluster) isRunning(node string) bool {
 	return c.nodes[node] == api.Alive || c.nodes[node] == api.NoLease
 }
 
-// keepsServing reports whether a node would keep its groups.
-func (s scenario) keepsServing(node string) bool {
-	return node != s.lost && (s.hasLease(node) || s.nodes[node] == api.Restarting)
+// keepsServing reports whether the holder of a group would keep it.
+func (s scenario) keepsServing(g *group) bool {
+	return s.mayServe(g.holder, g) || s.nodes[g.holder] == api.Restarting
 }
 
 // successors asks placement which node would get each of the groups that lose their holder.
@@ -174,7 +232,12 @@ func (s scenario) successors(orphans []string) map[string]string {
 // whether or not it can serve clients. outageReason returns "" if the group would be served.
 func (s scenario) outageReason(g *group, successor string) string {
 	if !slices.ContainsFunc(s.nodeNames, func(node string) bool { return node != s.lost && s.hasLease(node) }) {
-		return "the remaining nodes would have no quorum"
+		if s.standbysOf(g) > 0 {
+			return "" // The nodes elect a holder by VRRP.
+		}
+		if g.spec.OnQuorumLoss != state.QuorumLossVRRP || s.loss == Drill {
+			return s.whyNoQuorum()
+		}
 	}
 	unplanned := s.loss == Crash || s.loss == Drill
 	switch {
@@ -190,8 +253,8 @@ func (s scenario) outageReason(g *group, successor string) string {
 		return candidate.Node == s.lost || candidate.Node == g.holder || candidate.Cause == state.NodeExcluded
 	})
 	for _, candidate := range others {
-		if isStandby(candidate) && !s.hasLease(candidate.Node) {
-			return candidate.Node + " would have no quorum"
+		if isStandby(candidate) && !s.mayServe(candidate.Node, g) {
+			return candidate.Node + " " + NoQuorum
 		}
 	}
 	if exclusions := Exclusions(others); exclusions != "" {
@@ -211,7 +274,7 @@ func (c *cluster) obstacle(g *group, candidate placement.Candidate) string {
 		return "the group was unreachable when " + node + " last held it"
 	}
 	if reason := report.Avoided[g.spec.Name]; reason != "" {
-		return node + " could not take it over last time (" + reason + ")"
+		return node + " may not be able to take over (" + reason + ")"
 	}
 	for _, address := range g.spec.Addresses {
 		if report.IsolatedOn[address.Interface] > 0 {
@@ -243,11 +306,14 @@ func (c *cluster) afterCrashOf(node string) scenario {
 
 // standbys counts the nodes that could take over a group and serve its clients if its holder crashed.
 func (c *cluster) standbys(g *group) int {
-	afterCrash := c.afterCrashOf(g.holder)
-	count := g.otherNodes
+	return g.otherNodes + c.afterCrashOf(g.holder).standbysOf(g)
+}
+
+// standbysOf counts the nodes in a group's ranking that could take it over and serve its clients.
+func (s scenario) standbysOf(g *group) (count int) {
 	for _, candidate := range g.ranking {
-		canTakeOver := isStandby(candidate) && candidate.Node != g.holder && afterCrash.hasLease(candidate.Node)
-		if canTakeOver && c.obstacle(g, candidate) == "" {
+		canTakeOver := isStandby(candidate) && candidate.Node != g.holder && s.mayServe(candidate.Node, g)
+		if canTakeOver && s.obstacle(g, candidate) == "" {
 			count++
 		}
 	}

@@ -16,13 +16,7 @@ import (
 
 // stop releases all addresses, which their successors acquire within milliseconds, and transfers leadership.
 func (m *Member) stop(ctx context.Context) {
-	timeout := stopTimeout
-	for name := range m.ActiveGroups() {
-		if g := m.View().Groups[name]; g != nil && g.Release != nil {
-			timeout = stopTimeout + releaseTimeout
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, m.handOverTimeout())
 	defer cancel()
 	if err := m.handOver(ctx, func(string) {}); err != nil {
 		m.Log.Warn("stopped before everything was handed over", "error", err)
@@ -35,17 +29,39 @@ func (m *Member) stop(ctx context.Context) {
 // stopDropped releases the addresses of a superseded node, which has no cluster to hand them to.
 func (m *Member) stopDropped(context.Context) { m.Control.Addresses.SetStopping(true) }
 
-// handOver releases all addresses, tells the cluster that this daemon is stopping, and transfers leadership.
-func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
+func (m *Member) handOverTimeout() time.Duration {
+	for name := range m.ActiveGroups() {
+		if g := m.View().Groups[name]; g != nil && g.Release != nil {
+			return stopTimeout + releaseTimeout
+		}
+	}
+	return stopTimeout
+}
+
+// ReleaseGroups hands all groups to their successors, and ends a restart-hold. The node claims no group afterwards, but
+// keeps voting.
+func (m *Member) ReleaseGroups(ctx context.Context, progress api.Progress) error {
+	ctx, cancel := context.WithTimeout(ctx, m.handOverTimeout())
+	defer cancel()
 	if held := slices.Sorted(maps.Keys(m.ActiveGroups())); len(held) > 0 {
 		progress("handing over " + strings.Join(held, ", "))
 	}
-	m.setStopping(true)
+	m.Lease.ExtendUntil(0)
+	m.Control.SetStopping(true)
 	// Without a quorum no release is acknowledged, and the leases simply expire.
 	for !m.Control.Addresses.IsIdle() || (m.HasLease() && !m.Lease.Status().Settled) {
 		if !loop.Sleep(ctx, time.Millisecond) {
 			return fmt.Errorf("release the addresses: %w", ctx.Err())
 		}
+	}
+	return nil
+}
+
+// handOver releases all addresses, tells the cluster that this daemon is stopping, and transfers leadership.
+func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
+	m.setStopping(true)
+	if err := m.ReleaseGroups(ctx, progress); err != nil {
+		return err
 	}
 	if leader, _ := m.Raft.Leader(); !m.HasLease() || leader == "" {
 		return nil

@@ -97,7 +97,7 @@ has its own exit codes, which describe the health of the cluster.`,
 		c.schemaCommand(), c.hashPasswordCommand(), c.backupCommand(), c.restoreCommand())
 	group("Operate:",
 		c.moveCommand(), c.drainCommand(), c.undrainCommand(), c.pauseCommand(), c.resumeCommand(),
-		c.drillCommand(), c.restartHoldCommand(), c.reloadCommand())
+		c.drillCommand(), c.restartHoldCommand(), c.reloadCommand(), c.handOverCommand())
 	group("Manage members:",
 		c.initCommand(), c.tokenCommand(), c.joinCommand(), c.witnessCommand(), c.leaveCommand(),
 		c.removeCommand(), c.evictCommand(), c.recoverCommand(), c.roleCommand(), c.votersCommand(), c.secretCommand())

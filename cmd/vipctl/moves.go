@@ -60,13 +60,18 @@ func (c *ctl) drainCommand() *cobra.Command {
 		Long: `drain moves all groups off a node, and returns when the node holds nothing. The node gets no groups
 until vipctl undrain. It remains a member and keeps voting.
 
-drain refuses if a group would not be served afterwards, because no other node is eligible,
-reachable and passing its checks. --force drains the node anyway.`,
+drain refuses if a group would be down once you stop the node: because no other node is eligible,
+reachable and passing its checks, or because the other voters would have no quorum. --force drains
+the node anyway.`,
 		Example: "  vipctl drain n1 && ssh n1 apt-get upgrade\n  vipctl undrain n1",
 	}, &r, func(api.None, paint) string {
+		if r.DryRun {
+			return r.Node + " can be stopped without an outage\n"
+		}
 		return r.Node + " holds no groups, and gets none until `vipctl undrain " + r.Node + "`\n"
 	}, &r.Node)
-	cmd.Flags().BoolVar(&r.Force, "force", false, "drain even if a group would not be served afterwards")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "drain even if a group would be down without the node")
+	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "only test whether the node can be stopped without an outage")
 	return cmd
 }
 

@@ -50,6 +50,18 @@ func reloadText(r api.Reloaded, _ paint) string {
 	return b.String()
 }
 
+// handOverCommand is hidden, because only vipd-handover.service runs it.
+func (c *ctl) handOverCommand() *cobra.Command {
+	return command(c, &cobra.Command{
+		Use:   "hand-over",
+		Short: "Release this host's groups before it shuts down",
+		Long: `hand-over releases the local node's groups. The node keeps voting, and holds no group until its
+daemon is restarted. systemd runs this command at shutdown. For maintenance, use vipctl drain.`,
+		Example: "  vipctl hand-over",
+		Hidden:  true,
+	}, &api.HandOverRequest{}, func(api.None, paint) string { return "this node holds no groups\n" })
+}
+
 func (c *ctl) restartHoldCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "restart-hold DURATION",

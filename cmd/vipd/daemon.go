@@ -178,6 +178,7 @@ func (d *daemon) options(
 		Access:    access,
 		Witness:   file.Witness,
 		Links:     links,
+		IsBooting: isBooting,
 		Counters:  metrics.NewCounters(),
 		Bonds: func() ([]bond.Config, error) {
 			current, err := d.flags.loadNodeFile()
@@ -256,4 +257,12 @@ func (d *daemon) reloadOnHangup(ctx context.Context, hangup <-chan os.Signal) {
 			}
 		}
 	}
+}
+
+// bootMarker exists until systemd has started the host's services; see vipd-handover.service.
+const bootMarker = "/run/vipd-booting"
+
+func isBooting() bool {
+	_, err := os.Lstat(bootMarker)
+	return err == nil
 }

@@ -142,12 +142,13 @@ func TestHostRenamed(t *testing.T) {
 	d.await(t, "the node has its stored name", func(s api.Status) bool { return s.Node == "before" })
 }
 
-// If the disk of a member is full when its daemon starts, it waits for free space, reports that, and then continues.
+// A member that needs more room to start than it has reserved waits, reports that, and then continues. Here it has to
+// create a directory on a file system without free inodes.
 func TestDiskFullAtStart(t *testing.T) {
 	need.Root(t)
 	d := newDaemon(t, "node: n1\nlisten: 10.0.0.1\n")
 	disk := d.dir + "/data"
-	if err := errors.Join(os.Mkdir(disk, 0o700), syscall.Mount("none", disk, "tmpfs", 0, "size=32m")); err != nil {
+	if err := errors.Join(os.Mkdir(disk, 0o700), syscall.Mount("none", disk, "tmpfs", 0, "size=32m,nr_inodes=64")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -164,10 +165,13 @@ func TestDiskFullAtStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(stores.Close(), data.SaveIdentity(id), data.Close()); err != nil {
+	if err := errors.Join(stores.Close(), data.SaveIdentity(id), data.Close(), os.Remove(disk+"/raft/snapshots")); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(disk+"/fill", make([]byte, 64<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
+	for name := disk + "/fill"; err == nil; name += "/fill" {
+		err = os.Mkdir(name, 0o700)
+	}
+	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("fill the disk: %v", err)
 	}
 	// Use a separate network namespace, because a member creates packet filters.
@@ -186,7 +190,7 @@ func TestDiskFullAtStart(t *testing.T) {
 	if _, err := api.Call(t.Context(), d.client, api.LeaveRequest{Force: true}); err == nil {
 		t.Error("leave succeeded although the disk is full")
 	}
-	if err := os.Remove(disk + "/fill"); err != nil {
+	if err := os.RemoveAll(disk + "/fill"); err != nil {
 		t.Fatal(err)
 	}
 	d.await(t, "the daemon continues", func(s api.Status) bool { return s.Cluster == "c" && !waits(s) })

@@ -1,6 +1,10 @@
 package systemd
 
 import (
+	"context"
+	"errors"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
 )
 
 // TestHosts follows three hosts from installation to upgrade. Each part continues from the state of the previous one.
@@ -57,14 +62,74 @@ func (h *host) openPorts() {
 	h.run(open + " && sed -i '/hook input/a " + rule + "' /etc/nftables.conf")
 }
 
-// A holder hands its VIPs over before it reboots. It gets them back afterwards, because it has the highest priority.
+// A holder hands its VIPs over before its services stop. It gets them back when they have started again, because it has
+// the highest priority. The client's requests fail for no longer than in a planned move.
 func (s *scenario) rebootHolder() {
 	w := s.watch()
 	w.awaitHolder("host1")
+	// With this unit, the shutdown continues for a while after nginx has stopped, and the boot before nginx starts.
+	s.hosts[0].input("cat >/run/slow.service && cp /run/slow.service /etc/systemd/system && systemctl enable --now slow", `
+[Unit]
+Before=nginx.service
+After=vipd.service
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/sh -c '[ -e /run/slow.service ] || sleep 3'
+ExecStop=/bin/sleep 2
+[Install]
+WantedBy=multi-user.target
+`)
 	before := time.Now()
+	checkRequests := s.sendRequests()
 	s.hosts[0].reboot()
 	w.awaitHolder("host1")
 	w.checkDowntime(before, maxPlannedDowntime)
+	checkRequests(maxPlannedDowntime)
+	s.hosts[0].run("systemctl disable --now slow && rm /etc/systemd/system/slow.service")
+}
+
+// sendRequests sends HTTP requests to the VIP until the returned function is called. That function checks that the
+// service never refused connections for longer than limit.
+func (s *scenario) sendRequests() (check func(limit time.Duration)) {
+	ctx, stop := context.WithCancel(s.Context())
+	longest := make(chan time.Duration, 1)
+	go func() {
+		var worst time.Duration
+		var refusedSince time.Time
+		for ticks := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-ticks {
+			if err := s.Lab.Client.Do(requestPage); !errors.Is(err, unix.ECONNREFUSED) {
+				refusedSince = time.Time{}
+			} else if refusedSince.IsZero() {
+				refusedSince = time.Now()
+			} else {
+				worst = max(worst, time.Since(refusedSince))
+			}
+		}
+		longest <- worst
+	}()
+	return func(limit time.Duration) {
+		s.Helper()
+		stop()
+		if worst := <-longest; worst > limit {
+			s.Errorf("the service refused connections for %v, want at most %v", worst, limit)
+		}
+	}
+}
+
+func requestPage() error {
+	const timeout = 200 * time.Millisecond
+	conn, err := net.DialTimeout("tcp", virtual.String()+":80", timeout)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(timeout))
+	if _, err := io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n"); err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, conn)
+	return err
 }
 
 // inventory lists everything that the package, the daemon and its commands could leave behind on a host.

@@ -202,6 +202,19 @@ func TestPairFallback(t *testing.T) {
 	s.Must(holder.Kill())
 	w.awaitServed(other.Host.Name)
 	checkDowntime("the holder is killed", at, state.LAN.Lease+slack)
+
+	t.Log("the only live host restarts")
+	s.Must(other.Terminate(s.Wait()))
+	s.Await("the VIP is down", func(context.Context) error { return w.checkUnserved(100 * time.Millisecond) })
+	s.Must(other.Start(s.Wait()))
+	s.awaitFallback(other, "MASTER")
+	w.awaitServed(other.Host.Name)
+
+	t.Log("its peer returns")
+	s.Must(holder.Start(s.Wait()))
+	s.Must(s.AwaitHealthy(s.Wait()))
+	s.awaitFallback(other, "")
+	w.awaitServed("")
 }
 
 // Each host of a pair is preferred for one group. After a partition heals, each keeps the group that VRRP gave it, and

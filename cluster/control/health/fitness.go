@@ -46,6 +46,7 @@ func (r Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 		Damped:      map[string]string{},
 	}
 	h.Flapping = r.Flaps
+	h.Scripts = r.Scripts
 	maps.Copy(h.Refused, r.Refused)
 	for name, g := range groups {
 		if reason := r.Avoided[name]; reason != "" {

@@ -92,6 +92,8 @@ type Report struct {
 	UDPUnreachable []string `json:"udp_unreachable,omitempty"`
 	// TCPUnreachable lists the live peers that the node cannot connect to.
 	TCPUnreachable []string `json:"tcp_unreachable,omitempty"`
+	// RoutedThrough maps each peer that the node reaches through a virtual IP to the group of that address.
+	RoutedThrough map[string]string `json:"routed_through,omitempty"`
 	// MissingHellos has an entry for each interface on which the node exchanges hellos. The entry lists the peers whose
 	// hellos do not arrive.
 	MissingHellos map[string][]string `json:"missing_hellos,omitempty"`

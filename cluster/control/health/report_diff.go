@@ -48,7 +48,6 @@ func (r Report) withoutProgress() Report {
 	r = r.withoutRoutine()
 	r.SpecIndex = 0
 	r.Holds = nil
-	r.Scripts = nil
 	r.Routers = nil
 	r.Outages = nil
 	r.NeighborTests = nil

@@ -11,34 +11,24 @@ import (
 	"vipd/cluster/script"
 )
 
-// LeasedScripts runs scripts under the lease, like [lease.Hooks].
-type LeasedScripts interface {
-	Prepare(ctx context.Context, group string, c script.Command) (output string, err error)
-	Release(ctx context.Context, group string, c script.Command) (output string, err error)
-}
-
 // Handover runs the prepare and release scripts. Package serving decides when.
 type Handover struct {
 	Node    string // the name of this node
 	Log     *slog.Logger
-	Scripts LeasedScripts
+	Scripts script.Executor // must run them under the lease, like [lease.Hooks]
 }
 
 // Prepare runs a group's prepare script to completion. token is the fencing token, or 0 if there is none yet.
 func (h Handover) Prepare(ctx context.Context, g *state.Group, token uint64) error {
-	exec := func(ctx context.Context, c script.Command) (string, error) { return h.Scripts.Prepare(ctx, g.Name, c) }
-	return h.run(ctx, exec, "prepare", g, g.Prepare, fmt.Sprint("VIPD_SERIAL=", token))
+	return h.run(ctx, "prepare", g, g.Prepare, fmt.Sprint("VIPD_SERIAL=", token))
 }
 
 // Release runs a group's release script to completion.
 func (h Handover) Release(ctx context.Context, g *state.Group) error {
-	exec := func(ctx context.Context, c script.Command) (string, error) { return h.Scripts.Release(ctx, g.Name, c) }
-	return h.run(ctx, exec, "release", g, g.Release)
+	return h.run(ctx, "release", g, g.Release)
 }
 
-func (h Handover) run(
-	ctx context.Context, exec execFunc, name string, g *state.Group, hook *state.Hook, env ...string,
-) error {
+func (h Handover) run(ctx context.Context, name string, g *state.Group, hook *state.Hook, env ...string) error {
 	command := script.Command{
 		Path:       hook.Path,
 		Args:       hook.Args,
@@ -48,7 +38,7 @@ func (h Handover) run(
 	log := h.Log.With("group", g.Name, "script", hook.Path)
 	log.Info(name + " script started")
 	start := time.Now()
-	output, err := runScript(ctx, exec, command, hook.Timeout)
+	output, err := runScript(ctx, h.Scripts.Exec, command, hook.Timeout)
 	log = log.With("took", time.Since(start).Round(time.Millisecond), "output", output)
 	switch {
 	case err == nil:

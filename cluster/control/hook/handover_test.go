@@ -19,7 +19,7 @@ func TestHandoverScripts(t *testing.T) {
 		g.Prepare = &state.Hook{Path: "/promote", Args: []string{"now"}, Timeout: time.Second}
 		g.Release = &state.Hook{Path: "/demote", Timeout: time.Minute}
 		s := newScene(t)
-		h := Handover{Node: "a", Log: clustertest.Quiet(), Scripts: leasedScene{s}}
+		h := Handover{Node: "a", Log: clustertest.Quiet(), Scripts: s}
 
 		s.exec = func(_ context.Context, c script.Command) (string, error) {
 			env := []string{
@@ -39,14 +39,4 @@ func TestHandoverScripts(t *testing.T) {
 		cancel()
 		clustertest.Diff(t, "cancelled", true, errors.Is(h.Prepare(ctx, &g, 7), context.Canceled))
 	})
-}
-
-// leasedScene runs scripts as if the node had a lease.
-type leasedScene struct{ *scene }
-
-func (s leasedScene) Prepare(ctx context.Context, _ string, c script.Command) (string, error) {
-	return s.Exec(ctx, c)
-}
-func (s leasedScene) Release(ctx context.Context, _ string, c script.Command) (string, error) {
-	return s.Exec(ctx, c)
 }

@@ -12,8 +12,8 @@ type role string
 const (
 	roleUnknown role = ""       // the role is about to be decided, so no script runs yet
 	roleMaster  role = "MASTER" // the node serves the group
-	roleBackup  role = "BACKUP" // the node would take over if the holder failed
-	roleFault   role = "FAULT"  // the node would not take over
+	roleBackup  role = "BACKUP" // the node is healthy, and does not serve the group
+	roleFault   role = "FAULT"  // a check or an interface has failed on the node
 	roleStop    role = "STOP"   // the daemon is stopping, or the node may no longer hold the group
 )
 
@@ -48,7 +48,7 @@ func (in roleInput) transition(g *state.Group) transition {
 		role:       roleMaster,
 		generation: a.Generation,
 		reason:     a.Reason.String(),
-		priority:   min(max(g.PriorityOn(in.node)+in.fitness.Adjust[g.Name].By, 1), 254),
+		priority:   placement.EffectivePriority(g, in.node, in.fitness),
 	}
 	_, serving := in.active.Groups[g.Name]
 	switch {
@@ -79,13 +79,14 @@ func (in roleInput) standbyRole(g *state.Group) (role, string) {
 	case in.fitness.Ineligible[g.Name] != "" && !in.fitness.OtherRole[g.Name]:
 		return roleFault, in.fitness.Ineligible[g.Name]
 	case self != nil && self.Drained:
-		return roleFault, "the node is drained"
+		return roleBackup, "the node is drained"
 	case in.fitness.Unknown[g.Name] != "":
 		return roleUnknown, ""
 	case !in.hasLease && g.OnQuorumLoss == state.QuorumLossVRRP:
 		return roleBackup, "the node has no lease and is not the VRRP master"
 	case !in.hasLease:
-		return roleFault, "the node has no lease"
+		// All nodes lose their leases when the switch fails, and scripts for FAULT commonly stop the service.
+		return roleBackup, "the node has no lease"
 	case a.Holder != in.node:
 		return roleBackup, a.Reason.String()
 	case g.VRRP != nil:

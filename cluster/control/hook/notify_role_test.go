@@ -39,7 +39,7 @@ func TestRoles(t *testing.T) {
 			roleBackup, 7, "the virtual router is not MASTER",
 		},
 		{
-			"no lease", "a", func(in *roleInput, _ *state.Group) { in.hasLease = false }, roleFault, 7,
+			"no lease", "a", func(in *roleInput, _ *state.Group) { in.hasLease = false }, roleBackup, 7,
 			"the node has no lease",
 		},
 		{"no lease, with the fallback", "b", func(in *roleInput, g *state.Group) {
@@ -56,7 +56,7 @@ func TestRoles(t *testing.T) {
 		},
 		{
 			"drained", "b", func(in *roleInput, _ *state.Group) { in.view.Nodes["a"].Drained = true },
-			roleFault, 7, "the node is drained",
+			roleBackup, 7, "the node is drained",
 		},
 		{"check not run yet", "b", func(in *roleInput, _ *state.Group) { in.fitness.Unknown = why }, roleUnknown, 7, ""},
 		{

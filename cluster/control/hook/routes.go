@@ -36,7 +36,8 @@ type RoutesOptions struct {
 	SetRoutes func([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error)
 	// KeptForRestart reports whether the addresses stay on the host when the daemon exits.
 	KeptForRestart func() bool
-	// HostChanged is notified when the host's interfaces or addresses change.
+	// HostChanged is notified when the host's interfaces or addresses change, or when one of vipd's routes or rules is
+	// removed.
 	HostChanged *loop.Topic
 	// StatusChanged is notified when the result of [Routes.Status] changes.
 	StatusChanged *loop.Topic
@@ -56,7 +57,8 @@ type Routes struct {
 func NewRoutes(opts RoutesOptions) *Routes {
 	// hostChanged subscribes first, so that it has received by the time that wake does.
 	r := &Routes{opts: opts, hostChanged: loop.Subscribe(opts.HostChanged)}
-	r.wake = loop.Subscribe(opts.HostChanged, opts.Holder.ActiveChanged(), opts.Replica.Commits().Later())
+	// `ip route flush` repeats until no route is left, so a removed route is restored a moment later.
+	r.wake = loop.Subscribe(opts.HostChanged.Later(), opts.Holder.ActiveChanged(), opts.Replica.Commits().Later())
 	return r
 }
 

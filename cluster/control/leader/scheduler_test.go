@@ -52,6 +52,9 @@ func healthy(view *state.State) placement.Health {
 	h := placement.Health{}
 	for name, n := range view.Nodes {
 		h[name] = placement.NodeHealth{Incarnation: n.Incarnation}
+		if !n.Live() {
+			h[name] = placement.NodeHealth{Suspect: "its report is overdue"}
+		}
 	}
 	return h
 }

@@ -69,7 +69,7 @@ func evaluate(n *state.Node, h NodeHealth, g *state.Group) Candidate {
 	}
 
 	adjust := h.Adjust[g.Name]
-	c.Priority = effectivePriority(g, n.Name, h)
+	c.Priority = EffectivePriority(g, n.Name, h)
 	c.HoldingPriority = clampPriority(configured + adjust.By - adjust.Mild)
 	c.Adjusted = adjust.Why
 	c.Deficit = adjust.Deficit
@@ -118,8 +118,9 @@ func exclusion(n *state.Node, h NodeHealth, g *state.Group) (cause state.Cause, 
 	return "", ""
 }
 
-// effectivePriority returns the priority with which a node of the given health competes for g.
-func effectivePriority(g *state.Group, node string, h NodeHealth) int {
+// EffectivePriority returns the priority with which a node of the given health competes for g. It is between 1
+// and 254.
+func EffectivePriority(g *state.Group, node string, h NodeHealth) int {
 	return clampPriority(g.PriorityOn(node) + h.Adjust[g.Name].By)
 }
 

@@ -150,7 +150,7 @@ func (d *decider) obviouslyStays(set []*state.Group, holders []string) bool {
 		return false
 	}
 	mightOutrank := func(node string) bool {
-		atBest := Candidate{Eligible: true, Priority: effectivePriority(g, node, d.health[node])}
+		atBest := Candidate{Eligible: true, Priority: EffectivePriority(g, node, d.health[node])}
 		return atBest.outranks(holder)
 	}
 	return !g.Preempt || !slices.ContainsFunc(d.holders.nodes, mightOutrank)
@@ -207,10 +207,14 @@ func (d *decider) reassignReason(set []*state.Group, ranking []Candidate) state.
 
 // preemption returns the move that takes a set from a holder that could keep it. To is empty if the set stays.
 //
-// A holder that an operator chose keeps the set until it becomes less healthy than it was at that time.
+// A holder that an operator chose keeps the set until it becomes less healthy than it was at that time. A holder
+// that is preparing keeps it too, because the next one would have to start all over while clients wait.
 func (d *decider) preemption(set []*state.Group, holder Candidate, ranking []Candidate) state.Move {
 	for _, g := range set {
-		if a := d.state.Assignments[g.Name]; a.Pinned && holder.Deficit <= a.Deficit {
+		a := d.state.Assignments[g.Name]
+		isPinned := a.Pinned && holder.Deficit <= a.Deficit
+		isPreparing := d.health[holder.Node].Scripts[g.Name] == "prepare"
+		if isPinned || isPreparing {
 			return state.Move{}
 		}
 	}

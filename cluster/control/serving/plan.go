@@ -17,10 +17,6 @@ import (
 // partialGrantTimeout is how long a successor keeps an unchanging part of a group before it gives that part back.
 const partialGrantTimeout = 2 * time.Second
 
-// ineligibleTimeout is how long an ineligible holder waits for the newly assigned node to claim a group. It is shorter
-// than successorTimeout, so that such a holder never asks for the group back.
-const ineligibleTimeout = successorTimeout / 2
-
 // observation is everything that a plan depends on.
 type observation struct {
 	now      promise.Instant
@@ -70,17 +66,10 @@ func (o observation) onDeadLink(a state.Address) bool { return o.deadLinks[a.Int
 
 func (o observation) isChallenged(a state.Address) bool { return o.challenged[a.Prefix.Addr()] }
 
-// holdsAlthoughIneligible reports whether the node still has a group that it is not eligible for, and that the leader
-// has assigned to another node.
-func (o observation) holdsAlthoughIneligible(g *state.Group) bool {
-	assigned := o.view.Assignments[g.Name].Holder
-	if assigned == "" || assigned == o.node || o.fitness.Ineligible[g.Name] == "" {
-		return false
-	}
-	return slices.ContainsFunc(g.Addresses, func(a state.Address) bool {
-		_, granted := o.granted[a.Prefix.Addr()]
-		return granted
-	})
+// mustYield reports whether the node should give a group to any successor that claims it, without waiting for the leader.
+// A successor claims a group only while it is fit for it.
+func (o observation) mustYield(g *state.Group) bool {
+	return o.fitness.Ineligible[g.Name] != "" && o.view.Paused == nil && o.fallback == nil
 }
 
 // plan is what the node should do next.
@@ -141,8 +130,6 @@ func mergeLinkLocal(wants []promise.Want) []promise.Want {
 type planner struct {
 	ages    addressAges
 	partial map[string]partialGrant // by group
-	// ineligibleSince records, by group, since when holdsAlthoughIneligible has been true.
-	ineligibleSince map[string]promise.Instant
 }
 
 // partialGrant records how many of a group's addresses a successor has been granted, and since when.
@@ -164,8 +151,6 @@ func (p *planner) plan(o observation) plan {
 func (p *planner) claimGroups(o observation, result *plan) {
 	previous := p.partial
 	p.partial = map[string]partialGrant{}
-	wasIneligibleSince := p.ineligibleSince
-	p.ineligibleSince = map[string]promise.Instant{}
 	for name, g := range o.groups {
 		rank := rankFor(o, g)
 		if part, ok := partialGrantOf(o, g, previous[name]); ok && rank > promise.Chosen {
@@ -178,15 +163,6 @@ func (p *planner) claimGroups(o observation, result *plan) {
 				p.partial[name] = part
 			}
 		}
-		if o.holdsAlthoughIneligible(g) {
-			// The assigned node never learns of the move if its disk has failed. It is still in line as a successor, so
-			// it gets the group when this node releases it.
-			result.provisional = true
-			p.ineligibleSince[name] = cmp.Or(wasIneligibleSince[name], o.now)
-			if o.now.Sub(p.ineligibleSince[name]) > ineligibleTimeout {
-				rank = promise.None
-			}
-		}
 		if o.fallback == nil && (rank == promise.None || slices.ContainsFunc(g.Addresses, o.isChallenged)) {
 			result.leaving[name] = true
 		}
@@ -194,10 +170,11 @@ func (p *planner) claimGroups(o observation, result *plan) {
 		for _, address := range g.Addresses {
 			want := promise.Want{
 				Address: address.Prefix.Addr(), Generation: o.view.Assignments[name].Generation, Rank: rank,
+				Yield: o.mustYield(g),
 			}
-			if o.onDeadLink(address) && o.scripts[name] == NoHandover {
+			if o.onDeadLink(address) && o.scripts[name] == NoHandover && g.Release == nil {
 				// No client can reach the address here. Generation 0 lets another link's claim to the same
-				// link-local address take precedence. A running script must end first, because it relies on the grant.
+				// link-local address take precedence. A script must end first, because it relies on the grant.
 				result.claims = append(result.claims, claim{
 					Want: promise.Want{Address: want.Address, Rank: promise.None},
 				})
@@ -224,7 +201,7 @@ func (p *planner) holderMayNotHaveClaimed(o observation, group string, address s
 
 // rankFor returns the node's rank in the line of succession for a group. A successor that could not hold the group
 // withdraws at once, without waiting for the leader. A holder that is no longer assigned the group gets promise.Leave:
-// it keeps what it has until the next holder claims it.
+// it keeps what it has until the next holder claims it. So does an assigned holder that has become ineligible.
 func rankFor(o observation, g *state.Group) int {
 	if !o.mayHoldGroups() || o.suspended[g.Name] {
 		return promise.None
@@ -234,7 +211,7 @@ func rankFor(o observation, g *state.Group) int {
 	linksWork := !slices.ContainsFunc(g.Addresses, o.onDeadLink)
 	paused := o.view.Paused != nil
 	switch {
-	case place == 0 && linksWork:
+	case place == 0 && linksWork && !o.mustYield(g):
 		return promise.Chosen
 	case place > 0 && linksWork && !paused && o.isFitFor(g):
 		return place

@@ -22,7 +22,11 @@ func TestRankFor(t *testing.T) {
 	}{
 		{"healthy", func(*observation) {}, []int{chosen, 1, leave}},
 		{"unfit", fitness(placement.NodeHealth{Unfit: "a reason"}), []int{chosen, leave, leave}},
-		{"ineligible", fitness(placement.NodeHealth{Ineligible: why}), []int{chosen, leave, leave}},
+		{"ineligible", fitness(placement.NodeHealth{Ineligible: why}), []int{leave, leave, leave}},
+		{"ineligible during a pause", func(o *observation) {
+			o.fitness.Ineligible = why
+			o.view = clustertest.Grow(t, o.view, state.Command{SetPause: &state.SetPause{On: true}})
+		}, []int{chosen, leave, leave}},
 		{"refused", fitness(placement.NodeHealth{Refused: why}), []int{chosen, leave, leave}},
 		{"unknown", fitness(placement.NodeHealth{Unknown: why}), []int{chosen, leave, leave}},
 		{"drained", func(o *observation) { o.self.Drained = true }, []int{chosen, leave, leave}},

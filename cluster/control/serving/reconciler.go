@@ -307,7 +307,7 @@ func (r *Reconciler) step() stepResult {
 	update := r.execute(o, p, actions)
 
 	if update.Complete && o.fallback == nil {
-		r.recordTakeovers(o, p, actions.serve)
+		r.recordTakeovers(cluster, o, p, actions.serve)
 	}
 	// This follows recordTakeovers, because subscribers call Unrecorded.
 	r.publish(view.SpecIndex, actions.serve, update, o.fallback != nil)
@@ -395,7 +395,7 @@ func (r *Reconciler) execute(o observation, p plan, actions handoverActions) lea
 		r.scripts.startPrepare(g, token)
 	}
 	for _, g := range actions.release {
-		r.scripts.startRelease(g)
+		r.scripts.startRelease(g, o.fitness.Ineligible[g.Name] != "")
 	}
 	return update
 }
@@ -459,7 +459,7 @@ func refusedGroups(served []state.Holding, outcome vip.Outcome) map[string]strin
 	return problems
 }
 
-func (r *Reconciler) recordTakeovers(o observation, p plan, served []state.Holding) {
+func (r *Reconciler) recordTakeovers(cluster health.Cluster, o observation, p plan, served []state.Holding) {
 	confirmed := r.takeovers.update(takeoverInput{
 		now:           r.opts.Clock.Now(),
 		view:          o.view,
@@ -470,10 +470,26 @@ func (r *Reconciler) recordTakeovers(o observation, p plan, served []state.Holdi
 		downtimeSince: r.opts.Lease.MaxDowntime,
 		quorumLoss:    r.opts.Lease.Status().LastLoss,
 		heldElsewhere: o.heldElsewhere,
+		whyYielded:    func(group string) state.Reason { return whyYielded(cluster, group) },
 	})
 	if len(confirmed) > 0 {
 		r.opts.RecordTakeovers(confirmed)
 	}
+}
+
+// whyYielded returns why the assigned holder of a group reports that it is ineligible, or a zero Reason.
+func whyYielded(cluster health.Cluster, group string) state.Reason {
+	view := cluster.State
+	holder := view.Assignments[group].Holder
+	fitness := cluster.Report(holder).HealthFor(view, map[string]*state.Group{group: view.Groups[group]})
+	why := fitness.Ineligible[group]
+	switch {
+	case why == "":
+		return state.Reason{}
+	case fitness.OtherRole[group]:
+		return state.Reason{Cause: state.LacksRole, Node: holder, Detail: why}
+	}
+	return state.Reason{Cause: state.NodeUnhealthy, Node: holder, Detail: why}
 }
 
 // publish makes the result of an update visible to other goroutines.

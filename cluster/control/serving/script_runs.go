@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"sync"
@@ -19,9 +20,14 @@ import (
 // maxPrepareBackoff is the longest time before a node retries a prepare script that keeps failing.
 const maxPrepareBackoff = 30 * time.Second
 
+// releaseAfterFailure limits a release script on a node that has become ineligible. Clients are already without service
+// then, and the script may well hang on whatever has failed.
+const releaseAfterFailure = 2 * time.Second
+
 var (
-	errGroupLost = errors.New("this node no longer holds the group")
-	errStopped   = errors.New("the daemon stopped")
+	errReleaseTooSlow = fmt.Errorf("it may take only %v after a failed check", releaseAfterFailure)
+	errGroupLost      = errors.New("this node no longer holds the group")
+	errStopped        = errors.New("the daemon stopped")
 )
 
 // Scripts runs the scripts that a handover waits for. Both methods return when the script has exited, and kill it if
@@ -82,9 +88,17 @@ func (s *scriptRuns) startPrepare(g *state.Group, token uint64) {
 	})
 }
 
-func (s *scriptRuns) startRelease(g *state.Group) {
+func (s *scriptRuns) startRelease(g *state.Group, afterFailure bool) {
 	s.start(scriptKey{g.Name, Releasing}, g.Release, func(ctx context.Context) error {
-		return s.scripts.Release(ctx, g)
+		if !afterFailure {
+			return s.scripts.Release(ctx, g)
+		}
+		ctx, cancel := context.WithTimeoutCause(ctx, releaseAfterFailure, errReleaseTooSlow)
+		defer cancel()
+		if err := s.scripts.Release(ctx, g); !errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+		return errReleaseTooSlow
 	})
 }
 

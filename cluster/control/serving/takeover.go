@@ -45,6 +45,8 @@ type takeoverInput struct {
 	quorumLoss lease.QuorumLoss
 	// heldElsewhere reports whether another node has held a group after an instant.
 	heldElsewhere func(group string, after promise.Instant) bool
+	// whyYielded returns why the assigned holder of a group reports that it is ineligible, or a zero Reason.
+	whyYielded func(group string) state.Reason
 }
 
 // outageOf returns the loss of quorum that has just ended, if no node has held the group since. In that case no other
@@ -73,6 +75,7 @@ type tenure struct {
 	recorded     uint64          // the last generation that was passed to the history
 	supersededAt promise.Instant // since when a newer assignment names another node, or 0
 	supersededBy uint64          // the generation of that assignment
+	yielded      state.Reason    // why the previous holder gave the group up by itself, if it did
 }
 
 func newTakeoverTracker() *takeoverTracker {
@@ -132,7 +135,11 @@ func (t *takeoverTracker) begin(in takeoverInput, group string) *tenure {
 	if a.Holder != in.node || a.Reason.Cause.IsNodeFailure() || wasServed(in.view, a) {
 		takeover.After = in.outageOf(group)
 	}
-	return &tenure{Takeover: takeover}
+	result := &tenure{Takeover: takeover}
+	if a.Holder != "" && a.Holder != in.node {
+		result.yielded = in.whyYielded(group)
+	}
+	return result
 }
 
 // unrecorded returns the moves to this node that the log lacks: the node took the groups over as a successor, or the
@@ -160,7 +167,7 @@ func (t *takeoverTracker) unrecorded(view *state.State, node string, now promise
 		i := slices.IndexFunc(moves, func(m state.Move) bool { return m.Reason == reason })
 		if i < 0 {
 			i = len(moves)
-			moves = append(moves, state.Move{To: node, Reason: reason, Fault: true})
+			moves = append(moves, state.Move{To: node, Reason: reason, Fault: reason.Cause != state.LacksRole})
 		}
 		moves[i].Groups = append(moves[i].Groups, state.Expected{Group: group, Generation: a.Generation})
 	}
@@ -205,6 +212,8 @@ func (t *tenure) reason(a *state.Assignment) state.Reason {
 		return state.Reason{Cause: state.QuorumLost}
 	case a.Holder == "":
 		return a.Reason.Lost()
+	case a.Holder == t.yielded.Node:
+		return t.yielded
 	}
 	return state.Reason{Cause: state.NodeFailed, Node: a.Holder}
 }

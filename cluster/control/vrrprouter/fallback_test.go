@@ -48,7 +48,7 @@ func TestFallbackPermitsOnlyItsOwnGroups(t *testing.T) {
 				Log:          s.opts.Log,
 				Replica:      s.opts.Replica,
 				Health:       s.opts.Health,
-				Gate:         lease.Fallback{Clock: s, Gate: gate, View: s.opts.Replica.View},
+				Gate:         lease.Fallback{Clock: s, Gate: gate, View: s.opts.Replica.View, Status: func() lease.Status { return lease.Status{} }},
 				Lease:        s,
 				LeaseChanged: new(loop.Topic),
 			})

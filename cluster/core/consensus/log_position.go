@@ -15,7 +15,7 @@ type LogPosition struct {
 	Term        uint64 `json:"term,omitempty"` // of the entry
 	Index       uint64 `json:"index,omitempty"`
 	CurrentTerm uint64 `json:"current_term,omitempty"`
-	// Checksum covers the log up to the entry. Only Node.Committed sets it.
+	// Checksum covers the log up to the entry. Only Node.Committed and Node.PositionOf set it.
 	Checksum uint64 `json:"checksum,omitempty"`
 }
 

@@ -176,7 +176,12 @@ func (n *Node) Committed() LogPosition {
 	if r == nil {
 		return LogPosition{}
 	}
-	entry := n.log.at(r.CommitIndex())
+	return n.PositionOf(r.CommitIndex())
+}
+
+// PositionOf returns the position of the entry with an index, or zero if the log does not have it.
+func (n *Node) PositionOf(index uint64) LogPosition {
+	entry := n.log.at(index)
 	return LogPosition{Term: entry.term, Index: entry.index, Checksum: entry.checksum}
 }
 

@@ -231,7 +231,12 @@ func (g *Gate) Shut() {
 }
 
 // permittedUntil returns until when this host may serve any address. The caller holds mu.
-func (g *Gate) permittedUntil() promise.Instant { return max(g.leaseUntil, g.unleasedUntil) }
+func (g *Gate) permittedUntil() promise.Instant {
+	if g.unleasedUntil != 0 {
+		return g.unleasedUntil // No grant covers the addresses that pass now, so no grant may prolong them.
+	}
+	return g.leaseUntil
+}
 
 // fenceDeadline returns the latest deadline that satisfies the invariant. The caller holds mu.
 func (g *Gate) fenceDeadline() promise.Instant {
@@ -561,6 +566,16 @@ func (g *Gate) IsOpen() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.open
+}
+
+// ArmedUntil returns the deadline that the kernel enforces, or 0 if the fence is shut.
+func (g *Gate) ArmedUntil() promise.Instant {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.open {
+		return 0
+	}
+	return g.armedUntil
 }
 
 // Deadline returns until when this host may serve addresses, with a lease or without. It returns 0 if it may not.

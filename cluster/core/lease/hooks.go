@@ -8,46 +8,34 @@ import (
 	"vipd/cluster/script"
 )
 
-// Hooks runs prepare and release scripts under the lease. No grant on which a script relies is given back while it runs,
-// and the script is killed before such a grant expires. The scripts of a group that this host may serve without a lease
-// need no grant either.
+// Hooks is the only way in which the other tiers run scripts. It runs a group's prepare and release scripts under the
+// lease: no grant of the group is given back while such a script runs, and the script is killed before a grant expires. The
+// scripts of a group that this host may serve without a lease need no grant either.
 type Hooks struct {
-	Lease    *Manager
-	Programs script.Executor
+	script.Executor
+	Lease *Manager
 }
 
-// Prepare runs a group's prepare script, like [script.Runner.Exec]. It returns [script.ErrLeaseEnded] unless all addresses
-// of the group are granted to this node, so no other node can be serving the group or running one of its scripts.
-func (h Hooks) Prepare(ctx context.Context, group string, c script.Command) (output string, err error) {
-	ips := h.addressesOf(group)
-	return h.exec(ctx, c, ips, len(ips))
-}
-
-// Release is like Prepare, but one granted address suffices, because a node gives back those on a dead link at once.
-func (h Hooks) Release(ctx context.Context, group string, c script.Command) (output string, err error) {
-	return h.exec(ctx, c, h.addressesOf(group), 1)
-}
-
-func (h Hooks) addressesOf(group string) []netip.Addr {
-	if g := h.Lease.options.Replica.View().Groups[group]; g != nil {
-		return g.IPs()
+// Exec runs a script, like [script.Runner.Exec]. It recognizes prepare and release scripts by their documented variables
+// VIPD_HOOK and VIPD_GROUP. For those it returns [script.ErrLeaseEnded] unless all addresses of the group are granted to this
+// node, so no other node can be serving the group or running one of its scripts.
+func (h Hooks) Exec(ctx context.Context, c script.Command) (output string, err error) {
+	if c.Variable("VIPD_HOOK") == "" {
+		return h.Executor.Exec(ctx, c)
 	}
-	return nil
-}
-
-// exec runs a script if at least needed of ips are granted.
-func (h Hooks) exec(ctx context.Context, c script.Command, ips []netip.Addr, needed int) (string, error) {
-	if len(ips) == 0 {
+	g := h.Lease.options.Replica.View().Groups[c.Variable("VIPD_GROUP")]
+	if g == nil {
 		return "", script.ErrLeaseEnded
 	}
+	ips := g.IPs()
 	gate := h.Lease.options.Gate
 	c.Leased = slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !gate.Permits(ip, true) })
 	if c.Leased {
 		pinned := gate.pin(ips)
 		defer h.Lease.unpin(pinned)
-		if len(pinned) < needed {
+		if len(pinned) < len(ips) {
 			return "", script.ErrLeaseEnded
 		}
 	}
-	return h.Programs.Exec(ctx, c)
+	return h.Executor.Exec(ctx, c)
 }

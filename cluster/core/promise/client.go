@@ -18,6 +18,9 @@ type Want struct {
 	// Retain postpones yielding a held address to a challenger, for example until a release hook has finished. It
 	// does not prolong a grant.
 	Retain bool
+	// Yield makes the client give a held address to any other claimant, without a newer assignment. As long as there is
+	// none, the client keeps the address.
+	Yield bool
 }
 
 // Removed confirms that the host no longer serves a revoked address. The client then releases it to the voters.
@@ -360,6 +363,12 @@ func (c *Client) setWant(w Want) {
 		a.want.Retain = w.Retain
 		c.yieldIfPreempted(a)
 	}
+	if a.held && w.Yield != a.Yielding {
+		a.Yielding = w.Yield
+		delete(c.preemptedAt, a.Address)
+		c.publish(a)
+	}
+	w.Yield = false // The claim records it.
 	if w == a.want || (w.Rank < 0 && w.Rank == a.want.Rank) {
 		return
 	}
@@ -454,7 +463,7 @@ func (c *Client) handleResponse(now Instant, r RenewResponse) {
 //
 // A holder yields only to a node that was chosen by a newer assignment, and only when a quorum reports that node.
 // Otherwise the address could go to a successor, or to nobody. As long as the address is unused, the holder also yields
-// to the chosen node of its own assignment.
+// to the chosen node of its own assignment. With [Want.Yield], it yields to any claimant that a quorum reports.
 func (c *Client) yield(p *peer, challenger Claim) {
 	a := c.addresses[challenger.Address]
 	if a == nil || a.removing || a.granted&p.bit == 0 {
@@ -464,7 +473,7 @@ func (c *Client) yield(p *peer, challenger Claim) {
 	switch {
 	case !a.held:
 		c.release(a)
-	case challenger.Rank == Chosen && isNewer:
+	case a.Yielding, challenger.Rank == Chosen && isNewer:
 		c.preemptedAt[a.Address] |= p.bit
 		c.yieldIfPreempted(a)
 	}
@@ -476,9 +485,13 @@ func (c *Client) yieldIfPreempted(a *address) {
 	}
 }
 
-// isPreempted reports whether a quorum of the voters reports a chosen challenger for a held address.
+// isPreempted reports whether a quorum of the voters reports a challenger for a held address. Right after a change of the
+// voters, fewer than a quorum may be granting the address, because a new voter has granted it to the challenger. The
+// reports of those few then suffice.
 func (c *Client) isPreempted(a *address) bool {
-	return bits.OnesCount64(uint64(c.preemptedAt[a.Address])) >= quorum(len(c.voters.Names))
+	reporters := c.preemptedAt[a.Address]
+	allReport := reporters != 0 && reporters == a.granted
+	return allReport || bits.OnesCount64(uint64(reporters)) >= quorum(len(c.voters.Names))
 }
 
 // measureRoundTrip updates the round-trip time, which rises at once and falls slowly. A response echoes the expiry of

@@ -71,6 +71,30 @@ func TestUnusedAddressGoesToTheChosenNode(t *testing.T) {
 	}
 }
 
+// A holder that yields keeps its address until some other client claims it, at whatever rank.
+func TestYieldingHolderWaitsForAClaimant(t *testing.T) {
+	v, now := started("n1")
+	holder, next := NewClient(7, 0, fast), NewClient(8, 0, fast)
+	renew := func() {
+		now = now.Add(fast.Renew)
+		exchange(now, holder, v, Tick{})
+		exchange(now, holder, v, Removed{x1}) // has an effect only if the address has been revoked
+	}
+	exchange(now, holder, v, VotersCommitted{1, []string{"n1"}})
+	exchange(now, holder, v, Want{Address: x1, Generation: 2, Rank: Chosen})
+	exchange(now, holder, v, Want{Address: x1, Generation: 2, Rank: Leave, Yield: true})
+	renew()
+	if v.Owner(x1) != 7 {
+		t.Error("the holder released the address although no other client claims it")
+	}
+	exchange(now, next, v, VotersCommitted{1, []string{"n1"}})
+	exchange(now, next, v, Want{Address: x1, Generation: 1, Rank: 3})
+	renew()
+	if v.Owner(x1) != 8 {
+		t.Error("the holder did not yield to the claimant")
+	}
+}
+
 // A resumed client does not want an address that its predecessor was waiting for. If it were granted that address
 // later, nobody would serve it.
 func TestResumedClientWithdrawsWaitingClaims(t *testing.T) {

@@ -219,7 +219,10 @@ func (x *explorer) changeWant(i int) {
 		wants = wants[i : i+1] // differs from the current want only after a resume
 	}
 	for _, w := range wants {
-		if x.now.clients[i].addresses[x1].want != w {
+		a := x.now.clients[i].addresses[x1]
+		current := a.want
+		current.Yield = a.Yielding || (w.Yield && !a.held) // Yield has no effect on an address that is not held.
+		if current != w {
 			x.load()
 			x.stepClient(i, w)
 			x.happened("client %d wants %+v", i, w)

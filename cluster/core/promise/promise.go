@@ -62,6 +62,7 @@ type Claim struct {
 	Generation uint64 // of the assignment that defined the line; newer assignments come first
 	Rank       int    // the place in that line, or None
 	Used       bool   // this client or an earlier holder has served the address; see [Used]
+	Yielding   bool   // the client holds the address, but any other claimant comes first; see [Want.Yield]
 }
 
 // Special ranks. A positive rank is a successor's place in line.
@@ -73,6 +74,9 @@ const (
 
 // precedes reports whether claim a comes before claim b. The IDs of their clients break ties.
 func precedes(a, b Claim, idA, idB LeaseID) bool {
+	if a.Yielding != b.Yielding {
+		return b.Yielding
+	}
 	return cmp.Or(cmp.Compare(b.Generation, a.Generation), cmp.Compare(a.Rank, b.Rank), cmp.Compare(idA, idB)) < 0
 }
 

@@ -37,7 +37,7 @@ func (w *cluster) disturb() {
 	case 9, 10:
 		w.assign(x, w.randomOrder(w.IntN(len(w.hosts))), 2*w.timing.Lease)
 	case 11, 12:
-		h.do(func() { h.stepClient(Want{Address: x, Rank: []int{None, Leave}[w.IntN(2)]}) })
+		h.do(func() { h.stepClient(Want{Address: x, Rank: []int{None, Leave}[w.IntN(2)], Yield: w.IntN(2) == 0}) })
 		h.later(w.upTo(w.timing.Lease), func() { h.claim(x) })
 	case 13:
 		w.restartHold(h)

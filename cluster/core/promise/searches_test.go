@@ -18,6 +18,8 @@ var (
 	leave  = Want{Address: x1, Generation: 1, Rank: Leave}
 	// retained is like chosen, while a release hook is running.
 	retained = Want{Address: x1, Generation: 1, Rank: Chosen, Retain: true}
+	// yielding is the claim of a holder whose check has failed.
+	yielding = Want{Address: x1, Generation: 1, Rank: Leave, Yield: true}
 	// reassigned is the claim of a node that a newer assignment has chosen.
 	reassigned = Want{Address: x1, Generation: 2, Rank: Chosen}
 )
@@ -66,6 +68,7 @@ var searches = []search{
 		"the holder retains the address",
 		searchSpace{voters: 1, clients: 2, atomic: true, wants: []Want{retained, reassigned}},
 	},
+	{"the holder yields", searchSpace{voters: 1, clients: 2, atomic: true, wants: []Want{chosen, next, yielding}}},
 }
 
 var longSearches = []search{
@@ -84,6 +87,8 @@ var longSearches = []search{
 	oneVoter("the lease and the profile change, and the voter resumes", searchSpace{
 		leases: true, profiles: true, voterResumes: true,
 	}),
+	oneVoter("the client yields to any rival", searchSpace{wants: []Want{chosen, yielding}, rival: true}),
+	twoClients("the holder yields to its successor", 2, searchSpace{wants: []Want{yielding}}),
 	oneVoter("a rival claims the address", searchSpace{rival: true}),
 	oneVoter("a chosen rival claims the address", searchSpace{rival: true, wants: []Want{next}}),
 	oneVoter("a rival claims the address, the client withdraws, and the voter restarts",

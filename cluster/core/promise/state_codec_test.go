@@ -219,6 +219,7 @@ func (c *stateCodec) claim(r LeaseID, claim *Claim) {
 	c.name(claimsOf(r), &claim.Number)
 	c.place(claim)
 	c.flag(&claim.Used)
+	c.flag(&claim.Yielding)
 }
 
 func (c *stateCodec) grant(r LeaseID, g *Grant) {

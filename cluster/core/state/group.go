@@ -177,7 +177,7 @@ type VRRP struct {
 }
 
 // Notify lists the scripts that run when a node's role for a group changes. The roles are keepalived's: MASTER holds
-// the group, BACKUP could take over, FAULT could not, and STOP is no longer involved. Any runs on every transition.
+// the group, BACKUP is healthy, FAULT has a failed check or link, and STOP is no longer involved. Any runs on every transition.
 type Notify struct {
 	Master  *ScriptCheck  `json:"master,omitempty"`
 	Backup  *ScriptCheck  `json:"backup,omitempty"`

@@ -98,11 +98,6 @@ func ParseActor(by string) *Actor {
 // maxEventsPerCommand is the factor between a command's Raft index and the Seq of its first event.
 const maxEventsPerCommand = 100_000
 
-// SameCommand reports whether two events belong to one command.
-func (e *Event) SameCommand(other *Event) bool {
-	return e.Seq/maxEventsPerCommand == other.Seq/maxEventsPerCommand
-}
-
 // ServedSince returns when the event's group was served again. It returns the zero time if the event ends no outage.
 func (e *Event) ServedSince() time.Time {
 	if e.Kind == EventActive {

@@ -67,7 +67,7 @@ func TestHistoryOfAFailover(t *testing.T) {
 	events, missed := s.EventsAfter(0)
 	lost := events[len(events)-2]
 	moved := events[len(events)-1]
-	if missed || lost.SameCommand(moved) || lost.Seq >= moved.Seq {
+	if missed || lost.Seq >= moved.Seq {
 		t.Errorf("events %+v and %+v, missed: %v", lost, moved, missed)
 	}
 	if newer, _ := s.EventsAfter(lost.Seq); len(newer) != 1 {

@@ -2,7 +2,6 @@ package world
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"reflect"
@@ -26,6 +25,12 @@ const adversaryPause = 25 * time.Millisecond
 //
 // The returned function restarts all daemons with their real control tier.
 func (w *World) Hijack() (end func()) {
+	return w.HijackWith(func(ctx context.Context, s core.Services) { (&adversary{world: w, services: s}).run(ctx) })
+}
+
+// HijackWith is like [World.Hijack], but runs attack in place of the random adversary.
+func (w *World) HijackWith(attack func(context.Context, core.Services)) (end func()) {
+	w.attack = attack
 	w.note("adversaries replace the control tier")
 	w.judgeOnlySafety()
 	close(w.hijacked)
@@ -52,7 +57,9 @@ func (w *World) controlUntilHijacked(ctx context.Context, s core.Services, runCo
 	}
 	endHonesty()
 	control.Wait()
-	(&adversary{world: w, services: s}).run(ctx)
+	if ctx.Err() == nil {
+		w.attack(ctx, s)
+	}
 	return nil
 }
 
@@ -70,7 +77,7 @@ type method struct {
 }
 
 // boldMethods are called more often than the others, because nothing is served without them.
-var boldMethods = []string{"Claim", "Serve", "Prepare", "Propose", "Promote"}
+var boldMethods = []string{"Claim", "Serve", "Exec", "Propose", "Promote"}
 
 func (a *adversary) methods() (all []method) {
 	for field, service := range reflect.ValueOf(a.services).Fields() {
@@ -104,16 +111,15 @@ func (a *adversary) run(ctx context.Context) {
 func (a *adversary) call(ctx context.Context, m method) {
 	ctx, cancel := context.WithTimeout(ctx, rand.N(2*time.Second))
 	defer cancel()
-	group := pick(groupsOf(a.world.setup)...)
 	var arguments []reflect.Value
 	for parameter := range m.value.Type().Ins() {
-		arguments = append(arguments, reflect.ValueOf(a.argument(ctx, m, group, parameter)))
+		arguments = append(arguments, reflect.ValueOf(a.argument(ctx, m, parameter)))
 	}
 	m.value.Call(arguments)
 }
 
-// argument returns a random value for a parameter. A script is always that of group.
-func (a *adversary) argument(ctx context.Context, m method, group state.Group, parameter reflect.Type) any {
+// argument returns a random value for a parameter.
+func (a *adversary) argument(ctx context.Context, m method, parameter reflect.Type) any {
 	switch reflect.New(parameter).Interface().(type) {
 	case *context.Context:
 		return ctx
@@ -124,9 +130,6 @@ func (a *adversary) argument(ctx context.Context, m method, group state.Group, p
 	case *time.Duration:
 		return rand.N(2 * time.Second)
 	case *string:
-		if m.service == "Hooks" {
-			return group.Name
-		}
 		return a.node()
 	case *[]string:
 		return someOf(a.services.Raft.View().Catalog().Names)
@@ -143,7 +146,7 @@ func (a *adversary) argument(ctx context.Context, m method, group state.Group, p
 	case **state.State:
 		return pick(a.services.Raft.View(), state.New())
 	case *script.Command:
-		return script.Command{Path: randomHook, Env: []string{fmt.Sprint("VIPD_ADDRESSES=", group.Addresses[0].Prefix)}}
+		return prepareOf(pick(groupsOf(a.world.setup)...))
 	case *promise.ReportMessage:
 		return promise.ReportMessage{Node: a.node(), Incarnation: "forged", Seq: a.number(), Body: []byte(`{"applied":1}`)}
 	case *func() string:
@@ -153,6 +156,15 @@ func (a *adversary) argument(ctx context.Context, m method, group state.Group, p
 	}
 	a.world.Fail("the adversary cannot make up a %v for %s.%s; add that type to it", parameter, m.service, m.name)
 	return nil
+}
+
+// prepareOf returns a prepare script for a group.
+func prepareOf(g state.Group) script.Command {
+	addresses := "VIPD_ADDRESSES="
+	for _, address := range g.Addresses {
+		addresses += address.Prefix.String() + " "
+	}
+	return script.Command{Path: randomHook, Env: []string{"VIPD_HOOK=prepare", "VIPD_GROUP=" + g.Name, addresses}}
 }
 
 func (a *adversary) node() string { return pick(a.world.hosts...).Name }
@@ -174,7 +186,9 @@ func (a *adversary) wants() []promise.Want {
 	wants := []promise.Want{}
 	for _, ip := range someOf(a.world.addresses()) {
 		rank := pick(promise.Chosen, promise.Chosen, promise.Chosen, promise.None, promise.Leave, 1, 2)
-		wants = append(wants, promise.Want{Address: ip, Generation: a.number(), Rank: rank, Retain: rand.N(4) == 0})
+		wants = append(wants, promise.Want{
+			Address: ip, Generation: a.number(), Rank: rank, Retain: rand.N(4) == 0, Yield: rand.N(4) == 0,
+		})
 	}
 	return wants
 }

@@ -347,35 +347,64 @@ func (w *World) checkHolderIsUseful(g *groupHistory) {
 	}
 }
 
-// replacementFor returns a host to which the leader must be able to move a group now, or nil. With byPriority, the
-// specification must also prefer that host to a holder whose service is down.
+// replacementFor returns a host to which a group must be able to move now, or nil. With byPriority, the specification
+// must also prefer that host to a holder whose service is down.
 func (w *World) replacementFor(g *groupHistory, byPriority bool) *Host {
 	holder := g.holder
-	detectedAt := holder.faults.downAt.Add(checkFailoverTime)
-	reported := longest(
-		w.commitExcuse(holder, latest(g.targetFailedAt, detectedAt)),
+	postponed := longest(
 		paused.after(latestOf(w.hosts, func(f *hostHistory) time.Time { return f.pausedAt }), placementTime),
 		firewallReload.after(holder.faults.reloadingAt, w.margin()),
 	)
-	if reported.applies() {
+	if postponed.applies() {
 		return nil
 	}
+	detectedAt := holder.faults.downAt.Add(checkFailoverTime)
+	reported := w.commitExcuse(holder, latest(g.targetFailedAt, detectedAt))
 	for _, h := range w.Hosts(holder) {
 		if byPriority && !w.outranksFailingHolder(h, g) {
 			continue
 		}
 		ready := w.hostExcuse(h, g)
-		if !longest(ready, w.commitExcuse(h, ready.until)).applies() {
+		needed := longest(ready, reported, w.commitExcuse(h, ready.until))
+		if byPriority && w.yieldsWithoutLeader(g, h) {
+			needed = excuse{ready.exception, latest(ready.until, detectedAt, w.sharedQuorumSince(holder, h)).Add(w.margin())}
+		}
+		if !needed.applies() {
 			return h
 		}
 	}
 	return nil
 }
 
+// yieldsWithoutLeader reports whether a holder whose service is down must give its group to h without a commit. That
+// takes an unweighted check, which both hosts know.
+func (w *World) yieldsWithoutLeader(g *groupHistory, h *Host) bool {
+	isBehind := func(host *Host) bool { return time.Since(host.faults.behindAt) <= checkFailoverTime }
+	isInLine := time.Since(g.hosts[h].outOfLineAt) > w.margin()
+	return serviceCheckWeight(g.spec) == 0 && isInLine && !isBehind(g.holder) && !isBehind(h)
+}
+
+// sharedQuorumSince returns since when two hosts have both reached the same quorum, whose voters all grant leases.
+func (w *World) sharedQuorumSince(a, b *Host) time.Time {
+	since := time.Now()
+	for _, quorum := range w.history.quorums {
+		at := latest(w.apartAt(a, quorum), w.apartAt(b, quorum))
+		for _, voter := range quorum {
+			at = latest(at, voter.faults.lostDataAt, w.voterExcuse(voter).until)
+		}
+		since = earliest(since, at.Add(w.failoverTime()))
+	}
+	return since
+}
+
+func serviceCheckWeight(g *state.Group) int {
+	i := slices.IndexFunc(g.Checks, func(use state.CheckUse) bool { return use.Name == ServiceCheck().Name })
+	return g.Checks[i].Weight
+}
+
 // outranksFailingHolder reports whether the specification asks for a move to h when the holder's service is down.
 func (w *World) outranksFailingHolder(h *Host, g *groupHistory) bool {
-	i := slices.IndexFunc(g.spec.Checks, func(use state.CheckUse) bool { return use.Name == ServiceCheck().Name })
-	weight := g.spec.Checks[i].Weight
+	weight := serviceCheckWeight(g.spec)
 	if weight == 0 {
 		return true
 	}

@@ -141,7 +141,7 @@ func (w *World) hostExcuse(h *Host, g *groupHistory) excuse {
 	return longest(
 		excuse{notInLine, eligibleAt},
 		placed,
-		notInLine.after(earliest(placed.until, h.faults.unregisteredAt), claimTime),
+		placed.exception.after(earliest(placed.until, h.faults.unregisteredAt), claimTime),
 		pause,
 		w.leaseExcuse(h, claimTime),
 	)

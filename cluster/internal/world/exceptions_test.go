@@ -183,10 +183,23 @@ func TestExceptionsEndWithTheirConditions(t *testing.T) {
 	}
 }
 
-// A group may stay on a failing holder while nothing can be committed, but not for longer than an election afterwards.
+// A check without a weight moves its group even if nothing can be committed.
+func TestNoLeaderDoesNotExcuseAFailedCheck(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		holder := useRareCheck(w, 0)
+		w.BlockTCP(w.hosts[0])
+		w.BlockTCP(w.hosts[1])
+		w.Sleep(outageUnderException)
+		holder.SetService(false)
+		w.expectReport("after its service has failed", checkFailoverTime+failover)
+	})
+}
+
+// With a weighted check, a group may stay on a failing holder while nothing can be committed, but not for longer than an
+// election afterwards.
 func TestNoLeaderEndsWithAnElection(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {
-		holder := useRareCheck(w)
+		holder := useRareCheck(w, -20)
 		repair := combined(w.BlockTCP(w.hosts[0]), w.BlockTCP(w.hosts[1]))
 		holder.SetService(false)
 		w.Sleep(outageUnderException)
@@ -222,7 +235,7 @@ func TestNoExceptionApplies(t *testing.T) {
 		t.Run("a dead service with "+name, func(t *testing.T) {
 			Play(t, threeHosts, func(w *World) {
 				circumstance(w)
-				holder := useRareCheck(w)
+				holder := useRareCheck(w, 0)
 				w.Sleep(5 * time.Second)
 				holder.SetService(false)
 				w.expectReport("after its service has failed", checkFailoverTime+placementTime+2*time.Second)
@@ -262,9 +275,10 @@ func lastInLine(w *World) *Host {
 }
 
 // useRareCheck makes g1 depend on a check that runs too rarely to notice a failure. It returns the holder.
-func useRareCheck(w *World) *Host {
+func useRareCheck(w *World, weight int) *Host {
 	g := mustCall(w.Holder("g1"), api.SpecRequest{}).Groups[0]
-	g.Checks = []state.CheckUse{{Name: "service"}}
+	g.Checks = []state.CheckUse{{Name: "service", Weight: weight}}
+	g.Preempt = weight != 0
 	rarely := ServiceCheck()
 	rarely.Interval = 5 * time.Minute
 	w.applyWithCheck(w.Holder("g1"), g, rarely)

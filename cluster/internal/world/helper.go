@@ -38,6 +38,7 @@ func newHelper(daemon *process) *helper {
 type hookRun struct {
 	addresses []netip.Addr
 	kill      context.CancelFunc
+	leased    bool // the helper kills it when the lease ends
 }
 
 func (h *helper) removeAddresses() {
@@ -55,10 +56,12 @@ func (h *helper) killLeased() {
 	if h.daemon.host.newest != h.daemon {
 		return // The scripts belong to a later daemon.
 	}
-	for _, run := range h.daemon.host.hooks {
-		run.kill()
-	}
-	h.daemon.host.hooks = nil
+	h.daemon.host.hooks = slices.DeleteFunc(h.daemon.host.hooks, func(run *hookRun) bool {
+		if run.leased {
+			run.kill()
+		}
+		return run.leased
+	})
 }
 
 // MayRun implements script.Executor.
@@ -114,10 +117,11 @@ func (h *helper) recordPrepare(hook *hookRun, succeeded bool) {
 // start records the start of a script, unless it needs a lease that has ended.
 func (h *helper) start(c script.Command, hook *hookRun) error {
 	host := h.daemon.host
-	if c.Leased {
-		if h.scriptAlarm.at == 0 {
-			return script.ErrLeaseEnded
-		}
+	hook.leased = c.Leased
+	if c.Leased && h.scriptAlarm.at <= host.kernelTime.now() {
+		return script.ErrLeaseEnded
+	}
+	if c.Variable("VIPD_HOOK") != "" {
 		host.hooks = append(host.hooks, hook)
 	}
 	host.world.note("%s runs %s", host.Name, c.Path)

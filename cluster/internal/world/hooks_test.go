@@ -5,11 +5,13 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
 	"vipd/e2e/need"
 )
 
@@ -170,5 +172,49 @@ func TestFailedPrepareYieldsToNextNode(t *testing.T) {
 		if !warns(third, condition.PrepareFailed, "no database") {
 			w.Fail("the status does not name the failure")
 		}
+	})
+}
+
+// A preferred host that returns while another one is preparing waits for the end of that script.
+func TestPreparingHolderIsNotPreempted(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		preferred, standby := w.Host("a"), w.Host("b")
+		const duration = 20 * time.Second
+		var killed atomic.Bool
+		w.Install("/prepare", func(ctx context.Context, _ *Host) error {
+			if !loop.Sleep(ctx, duration) {
+				killed.Store(true)
+			}
+			return ctx.Err()
+		})
+		w.Move("g1", preferred)
+		g := groupsOf(w.setup)[0]
+		g.Priorities = map[string]int{preferred.Name: formedPriority + 10}
+		g.Preempt = true
+		g.Prepare = &state.Hook{Path: "/prepare", Timeout: time.Minute}
+		w.apply(preferred, g)
+		w.Sleep(time.Second)
+
+		w.failFor(5*time.Second, powerOff, preferred)
+		w.Sleep(duration - 5*time.Second)
+		if killed.Load() {
+			w.Fail("the prepare script on %s was killed", standby.Name)
+		}
+		w.awaitHolder("g1", preferred, 2*duration)
+	})
+}
+
+// Clients are without service once a check has failed, so a release script that hangs delays the move only briefly.
+func TestHangingReleaseAfterFailedCheck(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		w.Install("/release", func(ctx context.Context, _ *Host) error {
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		holder, standby := useServiceCheck(w, func(g *state.Group) {
+			g.Release = &state.Hook{Path: "/release", Timeout: time.Minute}
+		})
+		holder.SetService(false)
+		w.awaitHolder("g1", standby, checkFailoverTime+2*time.Second+ignoresSIGTERMFor)
 	})
 }

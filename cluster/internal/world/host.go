@@ -24,6 +24,8 @@ type Host struct {
 	disk        *disk
 	unit        loop.Mutex  // held while the daemon is being started or stopped
 	serviceDown atomic.Bool // makes ServiceCheck fail on this host
+	booting     atomic.Bool // the services are still starting
+	gateway     netip.Addr  // what route lookups name as the next hop, if it is valid; guarded by the world's mu
 
 	// The world's mu guards the following fields.
 	on            bool

@@ -220,3 +220,10 @@ func (quietAnnouncer) Run(ctx context.Context) error {
 	return nil
 }
 func (quietAnnouncer) Close() error { return nil }
+
+// PathTo implements platform.Kernel.
+func (k processKernel) PathTo(netip.Addr) ([]netip.Addr, error) {
+	k.host.world.mu.Lock()
+	defer k.host.world.mu.Unlock()
+	return []netip.Addr{k.host.ip, k.host.gateway}, nil
+}

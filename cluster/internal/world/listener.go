@@ -22,27 +22,27 @@ type listener struct {
 	closed  bool
 }
 
-// HasAddress implements machine.Network.
+// HasAddress implements platform.Network.
 func (p *process) HasAddress(ip netip.Addr) (bool, error) { return ip == p.host.ip, nil }
 
-// DefaultAddress implements machine.Network.
+// DefaultAddress implements platform.Network.
 func (p *process) DefaultAddress(func(netip.Addr) bool) (netip.Addr, error) { return p.host.ip, nil }
 
-// LookUp implements machine.Network. This world has one name, that of the witness.
+// LookUp implements platform.Network. This world has one name, that of the witness.
 func (p *process) LookUp(context.Context, string) ([]netip.Addr, error) {
 	p.host.world.mu.Lock()
 	defer p.host.world.mu.Unlock()
 	return []netip.Addr{p.host.world.network.witnessAddress}, nil
 }
 
-// WatchAddresses implements machine.Network. Addresses of hosts never change.
+// WatchAddresses implements platform.Network. Addresses of hosts never change.
 func (*process) WatchAddresses(ctx context.Context, _ func(netip.Addr, bool) bool, poll func() time.Duration) error {
 	poll()
 	<-ctx.Done()
 	return ctx.Err()
 }
 
-// Listen implements machine.Network.
+// Listen implements platform.Network.
 func (p *process) Listen(at netip.AddrPort) (net.Listener, error) {
 	w := p.host.world
 	w.mu.Lock()
@@ -98,7 +98,7 @@ func (l *listener) close() {
 	l.changed.Broadcast()
 }
 
-// Dial implements machine.Network.
+// Dial implements platform.Network.
 func (p *process) Dial(ctx context.Context, from netip.Addr, to string) (net.Conn, error) {
 	at, err := netip.ParseAddrPort(to)
 	if err != nil {

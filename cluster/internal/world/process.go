@@ -68,6 +68,7 @@ func (h *Host) start() (*process, error) {
 		Socket:        func() (net.Listener, error) { return platform.IdleListener(), nil },
 		Ready:         func() { close(ready) },
 		Bootstrap:     h.world.bootstrap,
+		IsBooting:     h.booting.Load,
 		WithoutStatus: h.world.setup.WithoutStatus,
 	}
 	if h.world.setup.WithAdversary {

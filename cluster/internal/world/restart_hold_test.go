@@ -42,6 +42,26 @@ func TestRestartHoldExpires(t *testing.T) {
 	}
 }
 
+// A restart-hold that has succeeded covers the addresses, and not only the lease. Here the voter that completes the
+// address's quorum is slow, so the lease is extended first by a quorum that does not grant the address.
+func TestRestartHoldExtendsTheFence(t *testing.T) {
+	for _, sinceReboot := range []time.Duration{0, 300 * time.Millisecond, time.Second, 3 * time.Second} {
+		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+			leader, holder, third := roles(w)
+			w.failFor(2*time.Second, powerOff, holder)
+			w.Rejoined()
+			w.Within(settleTimeout, "the group moves back", func() bool {
+				return try(leader, api.MoveRequest{Group: "g1", Node: holder.Name})
+			})
+			w.Delay([]*Host{third}, []*Host{holder}, 100*time.Millisecond)
+			w.Sleep(sinceReboot)
+			restartHold(w, holder, 20*time.Second)
+			holder.Kill()
+			w.stays("g1", holder, 15*time.Second)
+		})
+	}
+}
+
 // The documented upgrade of a standby must not delay a failover that follows it.
 func TestFailoverAfterRestartHoldOfAStandby(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {

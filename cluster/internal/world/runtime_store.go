@@ -7,7 +7,7 @@ type processRuntimeStore struct {
 	*process
 }
 
-// Load implements machine.RuntimeStore.
+// Load implements platform.RuntimeStore.
 func (m processRuntimeStore) Load() ([]byte, error) {
 	w := m.host.world
 	w.mu.Lock()
@@ -15,7 +15,7 @@ func (m processRuntimeStore) Load() ([]byte, error) {
 	return m.host.runtimeStore, nil
 }
 
-// Save implements machine.RuntimeStore.
+// Save implements platform.RuntimeStore.
 func (m processRuntimeStore) Save(data []byte) error {
 	w := m.host.world
 	w.mu.Lock()

@@ -109,7 +109,7 @@ func TestStandbyWithFailedDiskReplacesFailingHolder(t *testing.T) {
 		standby.FullDisk(true)
 		w.Within(settleTimeout, "the disk has failed", func() bool { return warns(holder, condition.DiskFailed, "") })
 		holder.SetService(false)
-		w.awaitHolder("g1", standby, checkFailoverTime+time.Second)
+		w.awaitHolder("g1", standby, checkFailoverTime)
 		w.stays("g1", standby, 5*time.Second)
 	})
 }

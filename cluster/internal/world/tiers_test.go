@@ -1,12 +1,21 @@
 package world
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/script"
 	"vipd/e2e/need"
+	"vipd/vip"
 )
 
 // The tests in this file prove the boundaries between the tiers.
@@ -30,7 +39,9 @@ func TestAdversaryWithRandomFaults(t *testing.T) {
 				end()
 				w.Sleep(settleTimeout)
 				if w.Leader() == nil {
-					return // An adversary may shrink the voters to a node that is then lost. That is only an outage.
+					// An adversary may shrink the voters to a node that is then lost. That is only an outage.
+					t.Log("no leader remains, so it is not checked that commands have survived")
+					return
 				}
 				o.undo["failover is not paused"] = func(at *Host) bool { return o.pause(at, false) }
 				w.recoverFromSchedule(o)
@@ -68,6 +79,80 @@ func TestAdversaryWithAddressesAddedManually(t *testing.T) {
 		}
 		w.Within(time.Minute, "an adversary serves g1", func() bool { return w.Holder("g1") != nil })
 		w.Sleep(10 * time.Second)
+	})
+}
+
+// puppets hands the control tier of every daemon to the scenario, after all addresses have been released.
+func puppets(w *World) map[string]core.Services {
+	var all sync.Map
+	w.HijackWith(func(ctx context.Context, s core.Services) {
+		for _, ip := range w.addresses() {
+			s.Lease.Claim([]promise.Want{{Address: ip, Rank: promise.None}})
+		}
+		all.Store(s.Self.Node, s)
+		<-ctx.Done()
+	})
+	w.Sleep(2 * time.Second)
+	services := map[string]core.Services{}
+	for node, s := range all.Range {
+		services[node.(string)] = s.(core.Services)
+	}
+	return services
+}
+
+// take claims an address, and serves it if it is granted.
+func take(w *World, s core.Services, group int) {
+	s.Lease.Claim([]promise.Want{{Address: addressOf(group), Generation: 1000, Rank: promise.Chosen}})
+	w.Sleep(time.Second)
+	s.Server.Serve([]vip.Address{{Prefix: prefix(group), Interface: "eth0"}})
+}
+
+// The permission to serve without a lease is refused to a node with a quorum, and ends by itself even if the node keeps
+// getting grants for other addresses.
+func TestAdversaryWithTheFallback(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 2, WithAdversary: true}, func(w *World) {
+		leader, h, other := roles(w)
+		nodes := puppets(w)
+		groups := groupsOf(w.setup)
+		groups[0].OnQuorumLoss = state.QuorumLossVRRP
+		groups[0].VRRP = &state.VRRP{RouterID: 1, Version: 3, AdvertInt: time.Second}
+		try(leader, api.ApplyRequest{Groups: groups, Force: true}) // It waits in vain for holders.
+		serveWithoutLease := func() bool {
+			nodes[h.Name].Fallback.AllowWithoutLease([]string{"g1", "g2"})
+			nodes[h.Name].Server.Serve([]vip.Address{{Prefix: prefix(0), Interface: "eth0"}})
+			return h.Holds("g1")
+		}
+		if serveWithoutLease() {
+			w.Fail("%s serves g1 without a grant, although it has a quorum", h.Name)
+		}
+
+		repair := w.Isolate(h)
+		w.Sleep(2 * time.Second)
+		repair()
+		take(w, nodes[h.Name], 1)
+		if !serveWithoutLease() {
+			w.Fail("%s may not continue the fallback just after its quorum has returned", h.Name)
+		}
+		w.Sleep(time.Second)
+		take(w, nodes[other.Name], 0)
+		w.stays("g1", other, time.Second)
+	})
+}
+
+// A script needs the grants of all addresses of its group.
+func TestAdversaryWithPartOfAGroup(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 2, WithAdversary: true}, func(w *World) {
+		w.installRandomHooks()
+		nodes := puppets(w)
+		groups := groupsOf(w.setup)
+		both := groups[0]
+		both.Addresses = slices.Concat(groups[0].Addresses, groups[1].Addresses)
+		try(w.Leader(), api.ApplyRequest{Groups: []state.Group{both}, Force: true}) // It waits in vain for a holder.
+		take(w, nodes["a"], 0)
+		take(w, nodes["b"], 1)
+		if _, err := nodes["a"].Scripts.Exec(context.Background(), prepareOf(both)); !errors.Is(err, script.ErrLeaseEnded) {
+			w.Fail("the script has returned %v", err)
+		}
 	})
 }
 

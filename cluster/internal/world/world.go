@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/core"
 	"vipd/cluster/core/membership"
 	"vipd/cluster/core/state"
 )
@@ -39,8 +40,9 @@ type World struct {
 	// blackout hides all addresses from clients, as a defect would. Only the tests of the availability check set it.
 	blackout bool
 
-	safetyOnly  bool          // availability is not judged
-	hijacked    chan struct{} // is closed by Hijack
+	safetyOnly  bool                                 // availability is not judged
+	hijacked    chan struct{}                        // is closed by Hijack
+	attack      func(context.Context, core.Services) // replaces the control tier once hijacked is closed
 	hijackEnded atomic.Bool
 
 	maxLease       time.Duration // the longest lease that a node may have

@@ -8,19 +8,30 @@ package history
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/probe"
-	"vipd/cluster/core"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 )
 
+// Lease is the part of [lease.Manager] that this package reads.
+type Lease interface {
+	Status() lease.Status
+	Changes() *loop.Topic
+	SinceLastRenewal(node string) time.Duration
+}
+
 // Options configure a [History].
 type Options struct {
-	Core     core.Services
+	Self     state.Identity
+	Replica  consensus.Replica
+	Proposer consensus.Proposer
+	Lease    Lease
 	Clock    platform.Clock
 	Log      *slog.Logger
 	Health   *health.Store
@@ -41,40 +52,40 @@ type History struct {
 
 // New returns a History that records nothing before Run.
 func New(o Options) *History {
-	node := o.Core.Self.Node
+	node := o.Self.Node
 	observer := NewObserver(ObserverOptions{
-		Node: node, Clock: o.Clock, Replica: o.Core.Raft, OnChange: o.OutagesChanged.NotifyLater,
+		Node: node, Clock: o.Clock, Replica: o.Replica, OnChange: o.OutagesChanged.NotifyLater,
 	})
 	explainer := &Explainer{
-		Self: o.Core.Self, Health: o.Health, LastLoss: func() lease.QuorumLoss { return o.Core.Lease.Status().LastLoss },
+		Self: o.Self, Health: o.Health, LastLoss: func() lease.QuorumLoss { return o.Lease.Status().LastLoss },
 	}
 	return &History{
 		Observer: observer,
 		Recorder: NewRecorder(RecorderOptions{
 			Node:     node,
 			Log:      o.Log,
-			Replica:  o.Core.Raft,
-			Proposer: o.Core.Log,
+			Replica:  o.Replica,
+			Proposer: o.Proposer,
 			Health:   o.Health,
 			Observer: observer,
 		}),
-		ScriptLog: NewScriptLog(node, o.Core.Raft.View),
+		ScriptLog: NewScriptLog(node, o.Replica.View),
 		holderProbe: NewHolderProbe(HolderProbeOptions{
 			Node:             node,
 			Clock:            o.Clock,
-			Replica:          o.Core.Raft,
+			Replica:          o.Replica,
 			Health:           o.Health,
 			Resolver:         o.Resolver,
 			Observer:         observer,
-			SinceLastRenewal: o.Core.Lease.SinceLastRenewal,
+			SinceLastRenewal: o.Lease.SinceLastRenewal,
 		}),
 		explainer: consensus.NewSyncer(consensus.SyncerOptions{
 			Node:     node,
 			Log:      o.Log,
-			Replica:  o.Core.Raft,
-			Proposer: o.Core.Log,
+			Replica:  o.Replica,
+			Proposer: o.Proposer,
 			Due:      explainer.Due,
-			Triggers: []*loop.Topic{o.Core.Lease.Changes()},
+			Triggers: []*loop.Topic{o.Lease.Changes()},
 		}),
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -63,7 +62,7 @@ func (l *ScriptLog) end(run *api.HookRun, took time.Duration, output string, err
 // begin records the start of a script. It returns nil if the script is not part of a drill.
 func (l *ScriptLog) begin(command script.Command) *api.HookRun {
 	drill := l.view().Drill
-	group := variable(command, "VIPD_GROUP")
+	group := command.Variable("VIPD_GROUP")
 	name := hookName(command)
 	if drill == nil || name == "" || !slices.Contains(drill.Groups, group) {
 		return nil
@@ -100,22 +99,12 @@ func (l *ScriptLog) Runs(drill uint64) []api.HookRun {
 // hookName tells from the documented arguments and environment of a script which hook it is. It returns "" for the
 // check of an attach script, which is expected to fail on a new holder.
 func hookName(command script.Command) string {
-	if role := variable(command, "VIPD_STATE"); role != "" {
+	if role := command.Variable("VIPD_STATE"); role != "" {
 		return "notify " + role
 	}
 	attach := ""
 	if n := len(command.Args); n > 0 && command.Args[n-1] == "attach" {
 		attach = "attach"
 	}
-	return cmp.Or(variable(command, "VIPD_HOOK"), attach)
-}
-
-// variable returns the value of an environment variable of a script, or "".
-func variable(command script.Command, name string) string {
-	for _, entry := range command.Env {
-		if value, found := strings.CutPrefix(entry, name+"="); found {
-			return value
-		}
-	}
-	return ""
+	return cmp.Or(command.Variable("VIPD_HOOK"), attach)
 }

@@ -18,7 +18,8 @@
 
 # The HOST or HOST:PORT at which other nodes reach this one if it is behind NAT, for example in a container with
 # published ports. Forward PORT to gossip_port, and PORT + 1 to cluster_port. If you have changed those two ports, keep
-# the same distance between the external ones. HOST may be a dynamic DNS name, which this node resolves once a minute.
+# the same distance between the external ones. HOST may be a dynamic DNS name, which this node resolves once a minute,
+# and every second while it has no quorum.
 # Default: the value of `listen`.
 #advertise: nas.example.net
 

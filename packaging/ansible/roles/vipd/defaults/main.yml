@@ -5,3 +5,4 @@ vipd_witness: false
 vipd_node_file: {}
 vipd_profile: lan
 vipd_specification: {}
+vipd_force: false

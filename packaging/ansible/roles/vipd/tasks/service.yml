@@ -43,6 +43,10 @@
     set -e
     {% if (vipd_status.stdout | from_json).cluster is defined %}
     vipctl status --wait --timeout 2m
+    {% if not vipd_force | bool %}
+    vipctl drain --dry-run {{ (vipd_status.stdout | from_json).node | quote }} ||
+      { echo "set vipd_force=true to restart this node anyway" >&2; exit 1; }
+    {% endif %}
     vipctl restart-hold 20s || true
     systemctl restart vipd
     vipctl status --wait --timeout 2m
