@@ -319,6 +319,9 @@ func TestLongWitness(t *testing.T) {
 		s.Must(s.Nodes[0].Host.Repair())
 		s.Must(s.Nodes[1].Host.Repair())
 		s.awaitHealthy()
+		// Until the log has the takeover, the former holder claims the address too, and has its own vote.
+		s.Must(s.AwaitGroup(s.Wait(), "web", "is on its assigned holder", api.GroupStatus.Settled))
+		s.leader()
 		w := s.watch(web4, web6)
 		at := time.Now()
 		n.kill()
