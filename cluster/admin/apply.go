@@ -73,6 +73,7 @@ func (h handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 		}
 	}
 	result.Warnings = append(result.Warnings, applyWarnings(view, next.Groups, status.Conditions(h.input()))...)
+	result.Warnings = append(result.Warnings, status.IneffectiveChecks(changedGroups(next, result.Diff), next.Checks)...)
 	if r.DryRun {
 		return result, nil
 	}

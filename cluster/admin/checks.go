@@ -39,16 +39,18 @@ func (h handler) checkStatus(view *state.State, check *state.Check) api.CheckSta
 	}
 	for _, node := range slices.Sorted(maps.Keys(view.Nodes)) {
 		if view.UsedOn(node, check.Name) {
-			status.Nodes = append(status.Nodes, h.checkResult(node, check.Name))
+			status.Nodes = append(status.Nodes, h.checkResult(node, check))
 		}
 	}
 	return status
 }
 
-func (h handler) checkResult(node, name string) api.CheckResult {
+func (h handler) checkResult(node string, c *state.Check) api.CheckResult {
 	report := h.report(node)
-	result, ran := report.Checks[name]
+	result, ran := report.Checks[c.Name]
 	switch {
+	case !ran && c.About == state.AboutService:
+		return api.CheckResult{Node: node, State: "idle"}
 	case !ran:
 		return api.CheckResult{Node: node, State: string(check.Waiting)}
 	case !h.Health.Cluster().IsCurrent(node):
@@ -56,5 +58,6 @@ func (h handler) checkResult(node, name string) api.CheckResult {
 	}
 	return api.CheckResult{
 		Node: node, State: string(result.State), Since: result.Since.UTC(), Value: result.Value, Text: result.Text,
+		OtherRole: result.State == check.Failing && result.LacksRole(c), AsClient: result.AsClient,
 	}
 }

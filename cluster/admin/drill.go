@@ -174,7 +174,9 @@ func (h handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Pro
 	result := api.DrillResult{Plan: plan, Conditions: newProblems(before, status.Conditions(last), started.Groups)}
 	events := eventsOfDrill(h.Replica.View(), started)
 	for _, name := range started.Groups {
-		result.Groups = append(result.Groups, drillFailover(events, name))
+		failover := drillFailover(events, name)
+		addServiceResult(&failover, last)
+		result.Groups = append(result.Groups, failover)
 	}
 	result.Hooks, result.Unreported = h.awaitHooks(ctx, started, plan, progress)
 	result.Passed = hasPassed(result)
@@ -209,6 +211,22 @@ func drillFailover(events []*state.Event, group string) api.DrillFailover {
 		failover.Downtime = 0
 	}
 	return failover
+}
+
+// addServiceResult adds what the last snapshot of a drill says about a group's clients.
+func addServiceResult(failover *api.DrillFailover, last status.Input) {
+	failover.ServiceChecks = []string{}
+	failover.Clients = []string{}
+	g := last.State.Groups[failover.Name]
+	if g == nil {
+		return
+	}
+	service := status.ServicesOf(last).Of(g.Name)
+	failover.ServiceChecks = append(failover.ServiceChecks, last.State.ServiceChecks(g)...)
+	failover.Clients = append(failover.Clients, service.Clients...)
+	if service.Problem != "" {
+		failover.Downtime = 0 // The outage has not ended.
+	}
 }
 
 // newProblems returns the conditions of some groups that need attention and did not exist before.

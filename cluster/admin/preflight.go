@@ -161,7 +161,7 @@ func changedGroups(next spec.Spec, diff spec.Diff) (changed []state.Group) {
 }
 
 // checksToTry returns the new and changed checks of groups that have a holder now. The checks of a new group are not
-// tried, because its service may be started later.
+// tried, because its service may be started later. Nor are service checks, which never leave a group without a holder.
 func (r *review) checksToTry(next spec.Spec) (checks []state.Check) {
 	guardsHeldGroup := map[string]bool{}
 	for _, g := range r.changed {
@@ -171,7 +171,7 @@ func (r *review) checksToTry(next spec.Spec) (checks []state.Check) {
 	}
 	for _, c := range next.Checks {
 		current := r.view.Checks[c.Name]
-		if guardsHeldGroup[c.Name] && (current == nil || !current.Same(&c)) {
+		if guardsHeldGroup[c.Name] && c.About != state.AboutService && (current == nil || !current.Same(&c)) {
 			checks = append(checks, c)
 		}
 	}

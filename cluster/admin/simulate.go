@@ -143,7 +143,7 @@ func applyAssumptions(assumed *state.State, node string, report *health.Report, 
 	}
 	for _, failing := range r.ChecksFail {
 		if failing.Node == node {
-			checks[failing.Check] = check.Status{State: check.Failing, Since: time.Now(), Text: "assumed"}
+			checks[failing.Check] = check.Status{State: check.Failing, Since: time.Now(), Text: "assumed", Holder: node}
 		}
 	}
 }

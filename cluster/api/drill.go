@@ -72,6 +72,11 @@ type DrillFailover struct {
 	Holder string `json:"holder"`
 	// Downtime is an upper bound on the total downtime during the drill. It is 0 if that is unknown.
 	Downtime time.Duration `json:"downtime"`
+	// ServiceChecks names the checks with `about: service` that tested the new holder. Without any, the drill has tested
+	// only the addresses.
+	ServiceChecks []string `json:"service_checks"`
+	// Clients lists the other hosts from which those checks passed.
+	Clients []string `json:"clients"`
 }
 
 // HookRun is one run of a script during a drill.

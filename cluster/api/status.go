@@ -147,7 +147,7 @@ type GroupStatus struct {
 	State GroupState `json:"state"`
 	// Holder is the node that has the group now. It is empty if no node has it, or if the local node cannot tell.
 	Holder string `json:"holder"`
-	// DownSince is when the local node found the group down or unreachable. It is zero in all other states.
+	// DownSince is when the local node found the group down, unreachable or degraded. It is zero in all other states.
 	DownSince time.Time `json:"down_since,omitzero"`
 	// Assigned is the node that the Raft log names as the holder. It differs from Holder during a move or a
 	// failover, and during an outage. Since, Reason, Why and Generation describe that assignment.
@@ -163,6 +163,9 @@ type GroupStatus struct {
 	// otherwise have the group, if there is one.
 	Pinned    bool   `json:"pinned,omitempty"`
 	Preferred string `json:"preferred,omitempty"`
+	// ServiceChecks names the group's checks with `about: service`. Without any, State speaks only of the addresses and of
+	// the holder's own checks.
+	ServiceChecks []string `json:"service_checks"`
 	// Standbys is how many nodes could take over from the holder and serve clients.
 	Standbys int `json:"standbys"`
 	// Nodes ranks the nodes for the group, the best first. In a cluster of more than ten nodes, a Status omits the
@@ -285,12 +288,31 @@ type CheckUse struct {
 // CheckResult is the result of a check on one node.
 type CheckResult struct {
 	Node string `json:"node"`
-	// State is "ok", "failing", "waiting" before the first result, or "unknown" if the node is not reporting.
+	// State is "ok", "failing", "waiting" before the first result, or "unknown" if the node is not reporting. A service check
+	// can also be "starting" on the holder, and "idle" on a node that has nothing to test.
 	State string    `json:"state"`
 	Since time.Time `json:"since,omitzero"`  // when State began, by the node's clock
 	Value int       `json:"value,omitempty"` // the number that a file check read
 	Text  string    `json:"text,omitempty"`  // the output of the last run
+	// OtherRole reports that a failing role check has found a healthy node with another role.
+	OtherRole bool `json:"other_role,omitempty"`
+	// AsClient reports that the node runs a service check against another node, so that the result moves nothing.
+	AsClient bool `json:"as_client,omitempty"`
 }
+
+// Describe returns State in the words that an operator sees.
+func (r CheckResult) Describe() string {
+	switch {
+	case r.OtherRole:
+		return "other role"
+	case r.AsClient:
+		return r.State + " as client"
+	}
+	return r.State
+}
+
+// IsFault reports whether the result needs attention.
+func (r CheckResult) IsFault() bool { return r.State == "failing" && !r.OtherRole }
 
 // EventsRequest asks for the cluster's history. A zero filter field matches all events.
 type EventsRequest struct {

@@ -49,6 +49,8 @@ type Condition struct {
 	// Detail has the facts of this occurrence, such as an address or an error message. It continues the message
 	// after a colon, so it starts in lower case and has no final period.
 	Detail string `json:"detail,omitempty"`
+	// Consequences are the conditions that follow from this one, and end with it. Only a status sets them.
+	Consequences List `json:"consequences,omitempty"`
 }
 
 // OfCluster returns a condition of the whole cluster.

@@ -39,6 +39,15 @@ func (l List) Has(code Code, subject string) bool {
 	return found
 }
 
+// Unfolded returns the conditions together with their consequences.
+func (l List) Unfolded() List {
+	var all List
+	for _, c := range l {
+		all = append(append(all, c), c.Consequences...)
+	}
+	return all
+}
+
 // WithCode returns the conditions that have the given code.
 func (l List) WithCode(code Code) List {
 	return slices.DeleteFunc(slices.Clone(l), func(c Condition) bool { return c.Code != code })

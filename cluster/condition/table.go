@@ -17,6 +17,8 @@ const (
 	GroupUnreachable     Code = "group_unreachable"
 	VirtualMACBlocked    Code = "virtual_mac_blocked"
 	ServiceFailing       Code = "service_failing"
+	ServiceStarting      Code = "service_starting"
+	ServiceUnreachable   Code = "service_unreachable"
 	AddressInUse         Code = "address_in_use"
 	AddressConflict      Code = "address_conflict"
 	AttachFailed         Code = "attach_failed"
@@ -28,6 +30,7 @@ const (
 	GroupNotProbed       Code = "group_not_probed"
 
 	SinglePointOfFailure Code = "single_point_of_failure"
+	NoLeader             Code = "no_leader"
 	TwoVoters            Code = "two_voters"
 	Paused               Code = "paused"
 	NoGroups             Code = "no_groups"
@@ -54,6 +57,7 @@ const (
 	BondDegraded   Code = "bond_degraded"
 	CannotHold     Code = "cannot_hold"
 	Blackholed     Code = "blackholed"
+	ServiceFailed  Code = "service_failed"
 	RoutesMissing  Code = "routes_missing"
 	PrepareFailed  Code = "prepare_failed"
 	ReleaseFailed  Code = "release_failed"
@@ -168,7 +172,18 @@ var table = []Definition{
 	{
 		Code: ServiceFailing, Severity: Critical,
 		Message: "{group} is on {node}, where a health check is failing",
-		Remedy:  "Repair the service. `vipctl why {group}` shows why the group has not moved.",
+		Remedy:  "Repair the service. `vipctl why {group}` shows whether another node could take the group.",
+	},
+	{
+		Code: ServiceStarting, Severity: Critical,
+		Message: "The service of {group} has not started on {node} yet",
+		Remedy:  "If the check has not passed by the end of its `start_period`, the group moves to another node.",
+	},
+	{
+		Code: ServiceUnreachable, Severity: Critical,
+		Message: "The service of {group} works on {node}, but not from the other hosts",
+		Remedy: "Check the firewall of {node} and the MTU of its switch port. This does not move the group; " +
+			"`vipctl move {group} NODE` does.",
 	},
 	{
 		Code: AddressInUse, Severity: Critical,
@@ -227,6 +242,12 @@ var table = []Definition{
 		Code: SinglePointOfFailure, Severity: Warning,
 		Message: "A failure of {node} would cause an outage",
 		Remedy:  "Fix the other conditions, or add a node. `vipctl why GROUP` shows which nodes can take over.",
+	},
+	{
+		Code: NoLeader, Severity: Warning,
+		Message: "The cluster has no leader",
+		Remedy: "Failover still works, but commands and moves by priority wait. Elections need TCP between the voters and " +
+			"working disks; `vipctl doctor` tests both. To move groups off a host meanwhile, run `systemctl stop vipd` there.",
 	},
 	{
 		Code: TwoVoters, Severity: Warning,
@@ -355,6 +376,11 @@ var table = []Definition{
 			"Until then, {node} is the last choice for the group.",
 	},
 	{
+		Code: ServiceFailed, Severity: Warning,
+		Message: "The service of {group} did not work when {node} last held it",
+		Remedy:  "Repair the service or the firewall on {node}, and then run `vipctl move {group} {node}` to test it.",
+	},
+	{
 		Code: RoutesMissing, Severity: Warning,
 		Message: "{node} could not add the routes of {group}",
 		Remedy:  "Correct `routes` and `rules` in the specification, or the network configuration of {node}.",
@@ -426,7 +452,7 @@ var table = []Definition{
 	{
 		Code: DiskNearlyFull, Severity: Warning,
 		Message: "The disk of {node} is nearly full",
-		Remedy:  "Free some space. A node with a full disk cannot vote or follow changes.",
+		Remedy:  "Free some space. Once its reserve is used up, the node cannot vote or follow changes.",
 	},
 	{
 		Code: DiskSlow, Severity: Warning,

@@ -99,6 +99,7 @@ type Control struct {
 	takeovers    *consensus.Syncer
 	conflicts    *serving.ConflictProbe
 	attacher     *hook.Attacher
+	missing      *hook.MissingScripts
 	routed       *hook.RoutingFence
 	routes       *hook.Routes
 
@@ -117,7 +118,6 @@ type Control struct {
 func New(o Options) *Control {
 	c := &Control{options: o, core: o.Core, observer: noObserver{}}
 	c.Health = health.NewStore(c.core.Self.Node, o.Clock, c.core.Raft.View)
-	c.Health.Observe(func(node string, report health.Report) { c.observer.Report(node, report) })
 	c.Drills = drill.NewRunner(drill.Options{
 		Self:          c.core.Self,
 		Log:           o.Log,
@@ -140,14 +140,16 @@ func (c *Control) addHealth() {
 	self := c.core.Self
 	outdated := c.Outdated.Notify
 	c.Checks = check.NewMonitor(check.Options{
-		Node:     self.Node,
-		Log:      o.Log,
-		Replica:  c.core.Raft,
-		Scripts:  c.core.Scripts,
-		Host:     c.core.Host,
-		Bonds:    o.Links,
-		Metrics:  o.Metrics,
-		OnChange: outdated,
+		Node:           self.Node,
+		Log:            o.Log,
+		Replica:        c.core.Raft,
+		Scripts:        c.core.Scripts,
+		Host:           c.core.Host,
+		Bonds:          o.Links,
+		HolderOf:       func(group string) string { return c.Health.Cluster().HolderOf(group) },
+		HoldersChanged: &c.Health.Changed,
+		Metrics:        o.Metrics,
+		OnChange:       outdated,
 	})
 	c.udpProbe = probe.NewUDP(probe.UDPOptions{Node: self.Node, Clock: o.Clock, Replica: c.core.Raft, OnChange: outdated})
 	c.tcpProbe = probe.NewTCP(probe.TCPOptions{Self: self, Replica: c.core.Raft, Dial: o.Dial, OnChange: outdated})
@@ -224,7 +226,7 @@ func (c *Control) Run(ctx context.Context) error {
 		// Addresses, virtual routers and hooks.
 		c.Addresses.Run, c.Addresses.WatchHost, c.takeovers.Run, c.conflicts.Run,
 		c.Routers.Run, c.Predecessors.Run, c.Fallback.Run,
-		c.routes.Run, c.attacher.Run, c.routed.Run,
+		c.routes.Run, c.attacher.Run, c.missing.Run, c.routed.Run,
 		c.Drills.Run,
 	)
 }
@@ -235,8 +237,6 @@ func (c *Control) Receive(messages []promise.Message) {
 		switch message := message.(type) {
 		case promise.ReportMessage:
 			c.Health.Receive(message)
-		case promise.RenewMessage:
-			c.observer.Renewal(message.Node)
 		}
 	}
 	c.udpProbe.Receive(messages)

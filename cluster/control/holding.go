@@ -136,6 +136,9 @@ func (c *Control) addHooks() {
 		Resumed:       c.core.Adopted,
 		StatusChanged: &c.Outdated,
 	})
+	c.missing = hook.NewMissingScripts(hook.MissingScriptsOptions{
+		Node: c.core.Self.Node, Replica: c.core.Raft, MayRun: c.core.Scripts.MayRun, StatusChanged: &c.Outdated,
+	})
 	limitRouting := c.options.Kernel.LimitRouting
 	if !c.core.Gate.Enforced() {
 		limitRouting = func(time.Duration) error { return nil } // `fence: none` means no packet filter at all
@@ -177,7 +180,13 @@ func (c *Control) reportHolding(report *health.Report) {
 		failure.For = time.Since(failure.Since)
 		report.AttachFailed[group] = failure
 	}
-	report.GroupProblems = merge(routers.Obstacles, held.Ineligible)
+	report.ServiceFailures = held.ServiceFailures
+	missing := c.missing.Problems()
+	maps.DeleteFunc(missing, func(group, _ string) bool {
+		// A node that has the group needs the script no more, and must not lose the group over it.
+		return held.Groups == nil || held.Groups[group] != 0 || held.Handovers[group] != serving.NoHandover
+	})
+	report.GroupProblems = merge(routers.Obstacles, missing, held.Ineligible)
 	report.Refused = merge(held.Refused, attach.Refused)
 	report.Avoided = merge(c.avoidedWhileBooting(), held.Avoided, attach.Avoided, c.Drills.Avoided())
 

@@ -3,23 +3,16 @@ package control
 import (
 	"context"
 
-	"vipd/cluster/control/health"
 	"vipd/cluster/control/serving"
 	"vipd/cluster/script"
 )
 
-// Observer is told what the control tier does and learns. The status tier implements it. No method may block.
+// Observer is told what the control tier does. The status tier implements it. No method may block.
 type Observer interface {
-	// Renewal is called for each lease renewal that this voter receives.
-	Renewal(node string)
-	// Report is called for each report that arrives or is repeated, including this node's own.
-	Report(node string, report health.Report)
 	// Takeovers is called when this node has begun to serve groups, and the log says so.
 	Takeovers([]serving.Takeover)
 	// ScriptStarted is called before a hook starts. It returns the function to call when the hook has exited.
 	ScriptStarted(script.Command) (exited func(output string, err error))
-	// Outages returns the outages that this node's report should tell the other members about.
-	Outages() map[string]health.Outage
 }
 
 // SetObserver sets the Observer. Call it before the first datagram arrives.
@@ -27,11 +20,8 @@ func (c *Control) SetObserver(observer Observer) { c.observer = observer }
 
 type noObserver struct{}
 
-func (noObserver) Renewal(string)                                   {}
-func (noObserver) Report(string, health.Report)                     {}
 func (noObserver) Takeovers([]serving.Takeover)                     {}
 func (noObserver) ScriptStarted(script.Command) func(string, error) { return func(string, error) {} }
-func (noObserver) Outages() map[string]health.Outage                { return nil }
 
 // observedScripts runs hooks, and tells the Observer about them.
 type observedScripts struct {

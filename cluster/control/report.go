@@ -27,7 +27,6 @@ func (c *Control) composeReport() health.Report {
 	// Checks and probes.
 	report.Checks = c.Checks.Status()
 	c.addProbes(&report)
-	report.Outages = c.observer.Outages()
 
 	// The disk.
 	disk := c.core.Disk.Status()

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/miekg/dns"
+
 	"vipd/cluster/core/state"
 )
 
@@ -18,10 +20,24 @@ func (c *checker) check(path string, check *state.Check) {
 	c.once(path+".name", "check "+check.Name, "rename one of them")
 	c.known[check.Name] = check
 	c.kind(path, check)
+	if check.About != state.AboutService {
+		if check.StartPeriod != 0 {
+			c.doc.Add(path+".start_period", "only a service check waits for its service to start",
+				"add `about: service`, or remove `start_period`")
+		}
+		return
+	}
+	for key, isSet := range map[string]bool{"weight": check.Weight != 0, "reverse": check.Reverse, "init_fail": check.InitFail} {
+		if isSet {
+			c.doc.Add(path+"."+key, serviceCheckHasNoScore, "remove `"+key+"`, or use a separate check with `about: host`")
+		}
+	}
 }
 
+const serviceCheckHasNoScore = "a service check counts only on the holder, so it cannot change which node is preferred"
+
 // kinds names the fields of state.Check that select the kind of check.
-var kinds = []string{"Script", "TCP", "HTTP", "Process", "File", "Interface", "Ping", "ARP", "Bond"}
+var kinds = []string{"Script", "TCP", "HTTP", "DNS", "Process", "File", "Interface", "Ping", "ARP", "Bond"}
 
 // kindsOf returns the names of the kind fields that are set. A valid check has exactly one.
 func kindsOf(check *state.Check) []string {
@@ -52,6 +68,8 @@ func (c *checker) kind(path string, check *state.Check) {
 		c.tcp(key, check.TCP)
 	case "http":
 		c.http(key, check.HTTP)
+	case "dns":
+		c.dns(key, check.DNS)
 	case "process":
 		c.process(key, check.Process)
 	case "file":
@@ -121,6 +139,20 @@ func (c *checker) http(key string, h *state.HTTPCheck) {
 	}
 }
 
+func (c *checker) dns(key string, d *state.DNSCheck) {
+	if _, isName := dns.IsDomainName(d.Name); !isName && d.Name != "" {
+		c.doc.Add(key, fmt.Sprintf("%q is not a domain name", Short(d.Name)), "write a name that the server resolves, such as example.org")
+	}
+	if _, err := netip.ParseAddr(d.Name); err == nil {
+		c.doc.Add(key, d.Name+" is an address, but this is the name to look up",
+			fmt.Sprintf("write `{name: example.org, server: %q}`", d.Name))
+	}
+	if server, err := netip.ParseAddrPort(d.HostPort()); err != nil || server.Port() == 0 {
+		c.doc.Add(key+".server", fmt.Sprintf("%q is not an address", Short(d.Server)),
+			"write it as 127.0.0.1, 127.0.0.1:5353 or \"[::1]:53\"")
+	}
+}
+
 func (c *checker) process(key string, p *state.ProcessCheck) {
 	if !p.FullCommand && strings.ContainsAny(p.Name, "/ ") {
 		c.doc.Add(key, fmt.Sprintf("%q is not a plain process name", Short(p.Name)),
@@ -160,6 +192,8 @@ func (c *checker) groupChecks(path string, g *state.Group) {
 				remedy += fmt.Sprintf("; did you mean `%s`?", known)
 			}
 			c.doc.Add(key, fmt.Sprintf("there is no check %s", Quoted(u.Name)), remedy)
+		case c.known[u.Name].About == state.AboutService && (u.Weight != c.known[u.Name].Weight || u.Reverse != c.known[u.Name].Reverse):
+			c.doc.Add(key, serviceCheckHasNoScore, "write only its name")
 		case slices.ContainsFunc(g.Checks[:i], func(o state.CheckUse) bool { return o.Name == u.Name }):
 			c.doc.Add(key, fmt.Sprintf("%s is listed twice", u.Name), "remove one of them")
 		}

@@ -112,7 +112,7 @@ groups:
     master: /etc/vipd/scripts/up
     # The node could take over.
     backup: /etc/vipd/scripts/down
-    # The node cannot take over: it has no lease, is drained, or has a failed interface or check.
+    # An interface or a check has failed on the node. A lost lease or a drain runs backup instead.
     fault: /etc/vipd/scripts/down
     # The daemon is stopping, or the specification now excludes the node.
     stop: /etc/vipd/scripts/down
@@ -186,10 +186,22 @@ checks:
   init_fail: true
   # What a failure means. Default: outside for ping and arp, otherwise host
   #   host     the node is unhealthy
-  #   role     the node is healthy, but lacks a role such as database primary
+  #   service  the service is down. The check counts only on the holder, and takes no weight
+  #   role     the node is healthy, but lacks a role such as database primary. No response is a fault
   #   outside  something like the gateway may be down; ignored if the check fails on all nodes
   about: host
 
+# A service check starts when the node serves the group. If it fails, the group moves to another
+# node if there is one. If it connects to an address of the group, the other hosts run it too, as
+# clients; status shows their result, which moves nothing.
+- name: site
+  http: http://192.0.2.10/
+  about: service
+  # How long the service may take to pass the check for the first time. Default: 10s
+  start_period: 30s
+
+# Succeeds if a name server returns a record. `dns: example.org` asks 127.0.0.1 for an A record.
+- {name: resolver, dns: {name: example.org, server: "127.0.0.1:53", type: AAAA}}
 # Succeeds if the port accepts a connection.
 - {name: port, tcp: "127.0.0.1:443"}
 # Succeeds if a process of this name is running. In the long form, quorum and quorum_max bound the

@@ -43,6 +43,9 @@ var rules = Rules{
 	"checks[].name":           PlainName("a check name").Required("add `name: haproxy`"),
 	"checks[].process.name":   {Missing: "write the name of a process, as in `process: haproxy`"},
 	"checks[].http.status":    {Min: 100, Max: 599, Default: 200}, // RFC 9110 section 15
+	"checks[].dns.name":       {Missing: "write the name to look up, as in `dns: example.org`"},
+	"checks[].dns.server":     {Default: "127.0.0.1"},
+	"checks[].dns.type":       {OneOf: []any{"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"}, Default: "A"},
 	"checks[].process.quorum": {Min: 0, Max: 65535, Default: 1},
 	"checks[].interface":      link,
 	"checks[].ping.interface": link,
@@ -55,16 +58,22 @@ var rules = Rules{
 	"checks[].timeout": {Min: 10 * time.Millisecond, Max: time.Hour, Default: func(in Ancestors) any {
 		return Enclosing[state.Check](in).Interval
 	}},
+	"checks[].start_period": {Min: time.Duration(0), Max: time.Hour, Default: func(in Ancestors) any {
+		if Enclosing[state.Check](in).About == state.AboutService {
+			return 10 * time.Second
+		}
+		return time.Duration(0)
+	}},
 	"checks[].rise": consecutiveResults,
 	"checks[].fall": consecutiveResults,
 	"checks[].weight": anyWeight.WithDefault(func(in Ancestors) any {
-		if Enclosing[state.Check](in).File != "" {
+		if c := Enclosing[state.Check](in); c.File != "" && c.About != state.AboutService {
 			return 1 // The number in the file is used unchanged.
 		}
 		return 0
 	}),
 	"checks[].about": {
-		OneOf: []any{string(state.AboutHost), string(state.AboutRole), string(state.AboutOutside)},
+		OneOf: []any{string(state.AboutHost), string(state.AboutService), string(state.AboutRole), string(state.AboutOutside)},
 		Default: func(in Ancestors) any {
 			if c := Enclosing[state.Check](in); c.Ping != nil || c.ARP != nil {
 				return string(state.AboutOutside)

@@ -18,6 +18,7 @@ checks:
 - {name: c3, ping: {address: 10.0.0.9, interface: eth0, count: 20, answers: 1}}
 - {name: c4, arp: {address: 10.0.0.9, interface: eth0}}
 - {name: c5, bond: {name: bond0, links: 1}}
+- {name: c7, dns: {name: example.org, server: 127.0.0.1, type: A}, about: service, start_period: 1s}
 - {name: c6, file: /f, weight: 1, about: role}
 groups:
 - name: web

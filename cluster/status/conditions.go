@@ -55,6 +55,44 @@ func (c *cluster) conditionsWith(tolerance *api.FaultTolerance) condition.List {
 	return list
 }
 
+// fold moves the conditions that follow from the absence of a node into the entry of that node, and puts that entry first.
+// An operator then reads one problem with one remedy, and gets one alert.
+func (c *cluster) fold(list condition.List) condition.List {
+	i := slices.IndexFunc(list, func(problem condition.Condition) bool {
+		return problem.Code == condition.NodeFailed || problem.Code == condition.NodeStopped
+	})
+	if i < 0 {
+		return list
+	}
+	cause := list[i]
+	var others condition.List
+	for _, problem := range slices.Delete(list, i, i+1) {
+		if c.followsFromAbsence(problem, cause.Node) {
+			cause.Consequences = append(cause.Consequences, problem)
+		} else {
+			others = append(others, problem)
+		}
+	}
+	return append(condition.List{cause}, others...)
+}
+
+// followsFromAbsence reports whether a condition is what the absence of a node normally leads to.
+func (c *cluster) followsFromAbsence(problem condition.Condition, node string) bool {
+	switch problem.Code {
+	case condition.SinglePointOfFailure:
+		return true
+	case condition.NoLeader:
+		return c.State.RecordedLeader == node && c.Now.Sub(problem.Since) < electionTime
+	case condition.GroupUnverified:
+		return strings.HasPrefix(problem.Detail, noProber) && !c.State.Nodes[node].IsWitness()
+	default:
+		return false
+	}
+}
+
+// electionTime is how long an election may take before the lack of a leader is a problem of its own.
+const electionTime = 12 * time.Second
+
 // isCausedByDrill reports whether a condition merely describes the failure that a drill rehearses.
 func (c *cluster) isCausedByDrill(problem condition.Condition) bool {
 	if c.State == nil || c.State.Drill == nil {
@@ -89,7 +127,7 @@ func affectsAllGroups(code condition.Code) bool {
 	return slices.Contains([]condition.Code{
 		condition.NoQuorum, condition.VRRPFallback, condition.CatchingUp, condition.NodeRemoved,
 		condition.DuplicateNode, condition.Paused, condition.NodeRestarting, condition.SinglePointOfFailure,
-		condition.Drill,
+		condition.Drill, condition.NoLeader,
 	}, code)
 }
 
@@ -102,6 +140,9 @@ func (c *cluster) clusterConditions() (list []condition.Condition) {
 		list = append(list, condition.OfNode(condition.CatchingUp, self, ""))
 	case len(c.groupNames) == 0:
 		list = append(list, condition.OfCluster(condition.NoGroups, ""))
+	}
+	if c.canJudge() && c.Local.Leader == "" {
+		list = append(list, condition.OfCluster(condition.NoLeader, ""))
 	}
 	if groups := c.fallbackGroups(); len(groups) > 0 {
 		list = append(list, condition.OfNode(condition.VRRPFallback, self, "it runs VRRP for "+condition.Enumerate(groups)))
@@ -256,7 +297,7 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 		}
 	}
 	for _, checkName := range slices.Sorted(maps.Keys(report.Checks)) {
-		if result := report.Checks[checkName]; result.State == check.Failing && c.isExpectedToPass(checkName) {
+		if result := report.Checks[checkName]; result.State == check.Failing && c.isExpectedToPass(checkName, result) {
 			problem := condition.OfNode(condition.CheckFailing, node.Name, describeCheck(checkName, report))
 			list = append(list, problem.StartedAt(result.Since))
 		}
@@ -264,13 +305,13 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 	return list
 }
 
-// isExpectedToPass reports whether a check passes on a healthy standby.
-func (c *cluster) isExpectedToPass(check string) bool {
-	if c.State.LooksForRole(check) {
+// isExpectedToPass reports whether a check would pass on a healthy standby. A service check concerns its group instead.
+func (c *cluster) isExpectedToPass(name string, result check.Status) bool {
+	if result.LacksRole(c.State.Checks[name]) || c.State.TestsService(name) {
 		return false
 	}
-	return slices.ContainsFunc(c.State.Catalog().ByCheck[check], func(g *state.Group) bool {
-		return slices.ContainsFunc(g.Checks, func(use state.CheckUse) bool { return use.Name == check && !use.Reverse })
+	return slices.ContainsFunc(c.State.Catalog().ByCheck[name], func(g *state.Group) bool {
+		return slices.ContainsFunc(g.Checks, func(use state.CheckUse) bool { return use.Name == name && !use.Reverse })
 	})
 }
 
@@ -281,7 +322,14 @@ func (c *cluster) groupConditionsOn(node string) (list []condition.Condition) {
 		list = append(list, condition.OfGroup(condition.CannotHold, name, node, detail))
 	}
 	for name, detail := range report.Refused {
-		list = append(list, condition.OfGroup(condition.CannotHold, name, node, detail))
+		if detail != report.ServiceFailures[name].Why {
+			list = append(list, condition.OfGroup(condition.CannotHold, name, node, detail))
+		}
+	}
+	for name, failure := range report.ServiceFailures {
+		if g := c.groups[name]; g != nil && g.holder != node {
+			list = append(list, condition.OfGroup(condition.ServiceFailed, name, node, failure.Why))
+		}
 	}
 	for name, blackhole := range report.Blackholed {
 		if g := c.groups[name]; g != nil && g.holder != node && !blackhole.Everywhere {

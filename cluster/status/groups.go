@@ -23,6 +23,7 @@ type group struct {
 	holder     string // empty if there is none, or if it is unknown
 	state      api.GroupState
 	conditions []condition.Condition // that led to state
+	service    health.ServiceVerdict
 
 	// ranking and otherNodes are set by cluster.rank.
 	ranking    []placement.Candidate
@@ -32,18 +33,20 @@ type group struct {
 
 // stateFor maps the conditions of a group to the state that each of them implies.
 var stateFor = map[condition.Code]api.GroupState{
-	condition.GroupDown:         api.GroupDown,
-	condition.GroupUnreachable:  api.GroupUnreachable,
-	condition.VirtualMACBlocked: api.GroupUnreachable,
-	condition.AddressInUse:      api.GroupUnreachable,
-	condition.AttachFailed:      api.GroupUnreachable,
-	condition.FenceClosed:       api.GroupUnreachable,
-	condition.ServiceFailing:    api.GroupDegraded,
-	condition.AddressConflict:   api.GroupUnverified,
-	condition.GroupUnverified:   api.GroupUnverified,
-	condition.AttachUnverified:  api.GroupUnverified,
-	condition.PingsDropped:      api.GroupUnverified,
-	condition.GroupNotProbed:    api.GroupUnverified,
+	condition.GroupDown:          api.GroupDown,
+	condition.GroupUnreachable:   api.GroupUnreachable,
+	condition.VirtualMACBlocked:  api.GroupUnreachable,
+	condition.AddressInUse:       api.GroupUnreachable,
+	condition.AttachFailed:       api.GroupUnreachable,
+	condition.FenceClosed:        api.GroupUnreachable,
+	condition.ServiceFailing:     api.GroupDegraded,
+	condition.ServiceUnreachable: api.GroupUnreachable,
+	condition.ServiceStarting:    api.GroupDegraded,
+	condition.AddressConflict:    api.GroupUnverified,
+	condition.GroupUnverified:    api.GroupUnverified,
+	condition.AttachUnverified:   api.GroupUnverified,
+	condition.PingsDropped:       api.GroupUnverified,
+	condition.GroupNotProbed:     api.GroupUnverified,
 }
 
 // add records a condition of the group. The worst state that any condition implies becomes the group's state.
@@ -94,7 +97,9 @@ func (c *cluster) reportedHolder(g *group) string {
 		_, runsRouter := report.Routers[name]
 		waitsForScript := report.Scripts[name] != "" // a virtual router is already MASTER during the prepare script
 		hasGroup := report.Holds[name] != 0 || runsRouter && !waitsForScript
-		return hasGroup && c.isReporting(node) && c.nodes[node] != api.NoLease
+		// The peers miss the renewals of a node in a drill before its lease has run out.
+		mayHaveLease := c.nodes[node] != api.NoLease || (c.State.Drill.Rehearses(node) && !report.NoLease)
+		return hasGroup && c.isReporting(node) && mayHaveLease
 	}
 	if has(g.assignment.Holder) {
 		return g.assignment.Holder
@@ -176,9 +181,7 @@ func (c *cluster) judgeHolder(g *group) {
 			g.add(reported.Code, reported.Detail, reported.Since)
 		}
 	}
-	if check := c.failingCheck(g.spec, g.holder); check != "" {
-		g.add(condition.ServiceFailing, describeCheck(check, report), report.Checks[check].Since)
-	}
+	c.judgeService(g)
 	switch attach := report.AttachFailed[name]; {
 	case attach.Why != "" && attach.Unsure:
 		g.add(condition.AttachUnverified, attach.Why, attach.Since)
@@ -188,18 +191,25 @@ func (c *cluster) judgeHolder(g *group) {
 	c.judgeReachability(g)
 }
 
-// failingCheck returns the name of a check of the group that indicates a fault on a node, or "" if none does. A
-// reversed check is expected to fail, a role check fails on every standby, and a check of something outside the
-// cluster says nothing about the node's own service.
-func (c *cluster) failingCheck(g *state.Group, node string) string {
-	for _, use := range g.Checks {
-		spec := c.State.Checks[use.Name]
-		aboutNode := spec != nil && spec.About != state.AboutRole && spec.About != state.AboutOutside
-		if aboutNode && !use.Reverse && c.report(node).Checks[use.Name].State == check.Failing {
-			return use.Name
-		}
+// judgeService applies the group's checks on the holder, and those that other hosts run as its clients.
+func (c *cluster) judgeService(g *group) {
+	report := c.report(g.holder)
+	if len(c.State.ServiceChecks(g.spec)) > 0 {
+		g.service = health.ServiceVerdictOf(c.State, g.spec, g.holder, c.currentReports())
 	}
-	return ""
+	service := g.service
+	switch failing := report.FailingCheck(c.State, g.spec); {
+	case failing != "":
+		g.add(condition.ServiceFailing, describeCheck(failing, report), report.Checks[failing].Since)
+	case service.Own.State == check.Failing:
+		g.add(condition.ServiceFailing, describeCheck(service.Check, report), service.Own.Since)
+	case service.Own.State == check.Starting:
+		g.add(condition.ServiceStarting, service.DescribeOwn(), service.Own.Since)
+	case service.IsUnreachable():
+		g.add(condition.ServiceUnreachable, service.DescribeClients(), service.Client.Since)
+	case service.Own.State == check.OK && len(service.FailedClients) > 0:
+		g.add(condition.GroupPartlyReachable, service.DescribeClients(), service.Client.Since)
+	}
 }
 
 func describeCheck(name string, report *health.Report) string {
@@ -208,6 +218,8 @@ func describeCheck(name string, report *health.Report) string {
 	}
 	return name
 }
+
+const noProber = "no other node is available to probe it"
 
 // judgeReachability applies what the other nodes found when they probed the group's addresses.
 func (c *cluster) judgeReachability(g *group) {
@@ -221,6 +233,8 @@ func (c *cluster) judgeReachability(g *group) {
 	switch {
 	case verdict != nil && verdict.Holder == g.holder:
 		c.judgeFailedProbes(g, verdict)
+	case len(g.service.SuccessfulClients) > 0:
+		// That is better evidence than a probe.
 	case g.spec.Attach != nil:
 		// The attach script confirms that the provider's network routes the addresses to the holder.
 	case !g.spec.Probe:
@@ -233,7 +247,7 @@ func (c *cluster) judgeReachability(g *group) {
 				return
 			}
 			if !c.hasProber(address.Interface, g.holder) {
-				detail := "no other node is available to probe it on " + address.Interface
+				detail := noProber + " on " + address.Interface
 				if _, failedBefore := c.report(g.holder).Blackholed[g.spec.Name]; failedBefore {
 					detail += ", and it was unreachable when it was last probed there"
 				}
@@ -352,20 +366,21 @@ func Exclusions(ranking []placement.Candidate) string {
 func (c *cluster) groupStatus(g *group) api.GroupStatus {
 	a := g.assignment
 	status := api.GroupStatus{
-		Name:       g.spec.Name,
-		State:      g.state,
-		Holder:     g.holder,
-		Assigned:   a.Holder,
-		Since:      a.Since,
-		Reason:     a.Reason.String(),
-		Why:        a.Reason,
-		Generation: a.Generation,
-		Next:       []string{},
-		Addresses:  []string{},
-		Pinned:     a.Pinned,
-		Preferred:  g.preferred,
-		Nodes:      g.ranking,
-		OtherNodes: g.otherNodes,
+		Name:          g.spec.Name,
+		State:         g.state,
+		Holder:        g.holder,
+		Assigned:      a.Holder,
+		Since:         a.Since,
+		Reason:        a.Reason.String(),
+		Why:           a.Reason,
+		Generation:    a.Generation,
+		Next:          []string{},
+		Addresses:     []string{},
+		Pinned:        a.Pinned,
+		ServiceChecks: append([]string{}, c.State.ServiceChecks(g.spec)...),
+		Preferred:     g.preferred,
+		Nodes:         g.ranking,
+		OtherNodes:    g.otherNodes,
 	}
 	status.DownSince = c.downSince(g)
 	if c.canJudge() {
@@ -392,7 +407,7 @@ func (c *cluster) groupStatus(g *group) api.GroupStatus {
 func (c *cluster) downSince(g *group) (oldest time.Time) {
 	for _, problem := range g.conditions {
 		implied := stateFor[problem.Code]
-		isOutage := implied == api.GroupDown || implied == api.GroupUnreachable
+		isOutage := implied != "" && !implied.Up()
 		if since := c.startOf(problem); isOutage && (oldest.IsZero() || since.Before(oldest)) {
 			oldest = since
 		}

@@ -15,6 +15,7 @@ package status
 import (
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"vipd/cluster/api"
@@ -74,6 +75,8 @@ type Peer struct {
 	Report *health.Report
 	// ReportIsCurrent reports that Report arrived recently enough to describe the present.
 	ReportIsCurrent bool
+	// ReportAge is the time since Report last arrived.
+	ReportAge time.Duration
 	// SinceRenewal is the time since the member last renewed its lease with the local node.
 	SinceRenewal time.Duration
 	// RoundTrip is how long the member takes to acknowledge a renewal, or 0 if that is unknown.
@@ -119,6 +122,7 @@ func Take(in Input) api.Status {
 	}
 	s.Conditions = c.conditionsWith(s.FaultTolerance)
 	s.Health = c.level(s.Conditions)
+	s.Conditions = c.fold(s.Conditions)
 	s.Summary = c.summary(s.FaultTolerance)
 	return s
 }
@@ -172,6 +176,8 @@ type cluster struct {
 	groupNames []string // sorted
 	nodes      map[string]api.NodeState
 	groups     map[string]*group
+	// currentReports returns the reports of the nodes that are reporting.
+	currentReports func() map[string]health.Report
 }
 
 func newCluster(in Input) *cluster {
@@ -180,6 +186,7 @@ func newCluster(in Input) *cluster {
 		return c
 	}
 	c.nodeNames = slices.Sorted(maps.Keys(in.State.Nodes))
+	c.currentReports = sync.OnceValue(c.collectReports)
 	c.groupNames = in.State.Catalog().Names
 	for _, name := range c.nodeNames {
 		c.nodes[name] = c.liveness(name)
@@ -188,6 +195,16 @@ func newCluster(in Input) *cluster {
 		c.groups[name] = c.judge(in.State.Groups[name])
 	}
 	return c
+}
+
+func (c *cluster) collectReports() map[string]health.Report {
+	reports := map[string]health.Report{}
+	for _, name := range c.nodeNames {
+		if c.isReporting(name) {
+			reports[name] = *c.report(name)
+		}
+	}
+	return reports
 }
 
 // hasQuorum reports whether the local node has a lease.

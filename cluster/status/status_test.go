@@ -3,6 +3,7 @@ package status
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -233,7 +234,9 @@ func TestSituations(t *testing.T) {
 			t.Log(s.Summary, s.Conditions)
 			var codes []condition.Code
 			var critical []string
-			for _, c := range s.Conditions {
+			all := s.Conditions.Unfolded()
+			all.Sort()
+			for _, c := range all {
 				if c.Since.IsZero() {
 					t.Errorf("%s has no start time", c.Code)
 				}
@@ -365,6 +368,82 @@ func TestNarrowerSubnet(t *testing.T) {
 		}
 		if got != tt.want {
 			t.Errorf("NarrowerSubnet(%s, %v) = %q, want %q", tt.address, tt.subnets, got, tt.want)
+		}
+	}
+}
+
+// withServiceCheck gives web a service check that connects to its address, and that passes on a and from b.
+func (f *fixture) withServiceCheck() {
+	site := state.Check{Name: "site", TCP: "10.0.0.100:80", About: state.AboutService}
+	web := *f.State.Groups["web"]
+	web.Checks = []state.CheckUse{{Name: "site"}}
+	f.apply(clustertest.Specification([]state.Check{site}, web))
+	f.report("a").Checks = map[string]check.Status{"site": {State: check.OK, Holder: "a"}}
+	f.report("b").Checks = map[string]check.Status{"site": {State: check.OK, Holder: "a", AsClient: true}}
+}
+
+func TestServiceChecks(t *testing.T) {
+	for name, tt := range map[string]struct {
+		node   string
+		result check.Status
+		want   api.GroupState
+	}{
+		"all pass":                        {"a", check.Status{State: check.OK, Holder: "a"}, api.GroupServing},
+		"the holder's check fails":        {"a", check.Status{State: check.Failing, Holder: "a"}, api.GroupDegraded},
+		"the service is starting":         {"a", check.Status{State: check.Starting, Holder: "a"}, api.GroupDegraded},
+		"the client's check fails":        {"b", check.Status{State: check.Failing, Holder: "a", AsClient: true}, api.GroupUnreachable},
+		"it failed for an earlier holder": {"b", check.Status{State: check.Failing, Holder: "c", AsClient: true}, api.GroupServing},
+	} {
+		f := newFixture(t, "w")
+		f.withServiceCheck()
+		f.report(tt.node).Checks["site"] = tt.result
+		status := Take(f.input())
+		clustertest.Diff(t, name, tt.want, status.Groups[0].State)
+		if strings.Contains(status.Summary, "Only the address") {
+			t.Errorf("%s: the summary is %q", name, status.Summary)
+		}
+	}
+	if summary := Take(newFixture(t, "a").input()).Summary; !strings.HasSuffix(summary, "Only the address was tested, not the service.") {
+		t.Errorf("without a service check, the summary is %q", summary)
+	}
+}
+
+// A replica that responds is a standby, and one that does not is a fault.
+func TestRoleCheckWithoutResponse(t *testing.T) {
+	for noResponse, want := range map[bool]int{false: 1, true: 0} {
+		f := newFixture(t, "a")
+		web := *f.State.Groups["web"]
+		web.Checks = []state.CheckUse{{Name: "nginx"}}
+		role := clustertest.CheckNamed("nginx")
+		role.About = state.AboutRole
+		f.apply(clustertest.Specification([]state.Check{role}, web))
+		f.report("b").Checks["nginx"] = check.Status{State: check.Failing, NoResponse: noResponse}
+		status := Take(f.input())
+		clustertest.Diff(t, "nodes that can fail", want, status.FaultTolerance.Nodes)
+		clustertest.Diff(t, "check_failing", noResponse, status.Conditions.Has(condition.CheckFailing, "b"))
+	}
+}
+
+func TestIneffectiveChecks(t *testing.T) {
+	for _, tt := range []struct {
+		weight     int
+		priorities map[string]int
+		preempt    bool
+		want       string
+	}{
+		{0, map[string]int{"a": 150, "b": 100}, false, ""},
+		{-60, map[string]int{"a": 150, "b": 100}, true, ""},
+		{-1, nil, true, ""},
+		{-60, map[string]int{"a": 150, "b": 100}, false, "`preempt: false`"},
+		{-50, map[string]int{"a": 150, "b": 100}, true, "weight of -50 does not exceed the gap"},
+		{20, map[string]int{"a": 150}, true, "weight of 20 does not exceed the gap"},
+	} {
+		g := clustertest.Uses("web", "10.0.0.100/24", state.CheckUse{Name: "nginx", Weight: tt.weight})
+		g.Priorities = tt.priorities
+		g.Preempt = tt.preempt
+		got := strings.Join(IneffectiveChecks([]state.Group{g}, []state.Check{clustertest.CheckNamed("nginx")}), "\n")
+		if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
+			t.Errorf("%+v: got the warnings %q", tt, got)
 		}
 	}
 }

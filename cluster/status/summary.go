@@ -24,8 +24,8 @@ func (c *cluster) level(conditions condition.List) api.Level {
 	return api.OK
 }
 
-// summary states the condition of the cluster: first whether clients are served, then whether they would be after a
-// failure.
+// summary states the condition of the cluster: first which nodes have failed, then whether clients are served, and then
+// whether they would be after a further failure.
 func (c *cluster) summary(tolerance *api.FaultTolerance) string {
 	self := c.Local.Name
 	switch {
@@ -44,17 +44,35 @@ func (c *cluster) summary(tolerance *api.FaultTolerance) string {
 	case len(c.groupNames) == 0:
 		return "The cluster is running, but has no groups yet."
 	}
-	sentences := c.serviceSentences()
+	var sentences []string
 	drill := c.State.Drill
 	if failed := slices.DeleteFunc(c.nodesIn(api.Failed), drill.Rehearses); len(failed) > 0 {
 		sentences = append(sentences, condition.Enumerate(failed)+plural(failed, " has", " have")+" failed.")
 	}
+	sentences = append(sentences, c.serviceSentences()...)
 	if drill != nil {
 		sentences = append(sentences, "A drill is rehearsing the failure of "+drill.Node+".")
 	} else if sentence := toleranceSentence(tolerance); sentence != "" {
 		sentences = append(sentences, sentence)
 	}
+	if sentence := c.untestedSentence(); sentence != "" {
+		sentences = append(sentences, sentence)
+	}
 	return strings.Join(sentences, " ")
+}
+
+// untestedSentence qualifies the claim that groups are served, if some of them have no service check.
+func (c *cluster) untestedSentence() string {
+	untested := slices.DeleteFunc(c.groupsIn(api.GroupServing), func(name string) bool {
+		return len(c.State.ServiceChecks(c.groups[name].spec)) > 0
+	})
+	switch {
+	case len(untested) == 0:
+		return ""
+	case len(untested) < len(c.groupNames):
+		return "Only the address of " + condition.Enumerate(untested) + " was tested, not the service."
+	}
+	return plural(untested, "Only the address was tested, not the service.", "Only the addresses were tested, not the services.")
 }
 
 // serviceSentences says which groups are not known to be served, the worst first.

@@ -140,7 +140,9 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 func (s scenario) hasLease(node string) bool {
 	reached := 0
 	for _, voter := range s.voters {
-		if voter != s.lost && s.nodes[voter] == api.Alive && s.connected(node, voter) && s.brokenRoute(node, voter) == "" {
+		// Only its own report says what a voter receives.
+		isUp := voter != s.lost && s.nodes[voter] == api.Alive && s.Peers[voter].ReportIsCurrent
+		if isUp && s.connected(node, voter) && s.brokenRoute(node, voter) == "" {
 			reached++
 		}
 	}
@@ -267,11 +269,14 @@ func (s scenario) outageReason(g *group, successor string) string {
 func (c *cluster) obstacle(g *group, candidate placement.Candidate) string {
 	node := candidate.Node
 	report := c.report(node)
-	if check := c.failingCheck(g.spec, node); check != "" {
+	if check := report.FailingCheck(c.State, g.spec); check != "" {
 		return fmt.Sprintf("check %s is failing on %s", check, node)
 	}
 	if _, blackholed := report.Blackholed[g.spec.Name]; blackholed {
 		return "the group was unreachable when " + node + " last held it"
+	}
+	if _, failed := report.ServiceFailures[g.spec.Name]; failed {
+		return "the service did not work when " + node + " last held the group"
 	}
 	if reason := report.Avoided[g.spec.Name]; reason != "" {
 		return node + " may not be able to take over (" + reason + ")"

@@ -57,15 +57,15 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 		QueryRouters: m.routersOn,
 	})
 	m.History = history.New(history.Options{
-		Self:           m.Self,
-		Replica:        m.Raft,
-		Proposer:       m.services.Log,
-		Lease:          m.Lease,
-		Clock:          m.Clock,
-		Log:            m.Log,
-		Health:         m.Control.Health,
-		Resolver:       o.Kernel,
-		OutagesChanged: &m.Control.Outdated,
+		Self:          m.Self,
+		Replica:       m.Raft,
+		Proposer:      m.services.Log,
+		Lease:         m.Lease,
+		Clock:         m.Clock,
+		Log:           m.Log,
+		Health:        m.Control.Health,
+		Snapshot:      m.SnapshotInput,
+		ActiveChanged: m.Control.Addresses.ActiveChanged(),
 	})
 	m.chooseTiers()
 	m.ServeHosts("preflight", trust.HandleCall(m.Preflight))

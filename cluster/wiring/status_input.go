@@ -44,8 +44,9 @@ func (m *Member) localFacts(cluster health.Cluster) status.Local {
 	}
 	if local.Lease == 0 {
 		local.NoQuorumReason = m.noQuorumReason(view)
-		if lostAt := m.Lease.Status().LastLoss.Since; lostAt != 0 {
-			local.QuorumLostAt = time.Now().Add(-now.Sub(lostAt))
+		// Right after a stall, the last loss on record is still the one before.
+		if loss := m.Lease.Status().LastLoss; loss.Since != 0 && loss.Until == 0 {
+			local.QuorumLostAt = time.Now().Add(-now.Sub(loss.Since))
 		}
 	}
 	if m.Membership.Removed.Load() {
@@ -100,6 +101,9 @@ func (m *Member) snapshotPeers(cluster health.Cluster) map[string]status.Peer {
 		}
 		report := cluster.Report(name)
 		received := cluster.HasReported(name)
+		if received {
+			peer.ReportAge = cluster.Now.Sub(cluster.ReportedAt(name))
+		}
 		if name == m.Self.Node {
 			// The node's own report lags by a few milliseconds, during which another node may have taken over.
 			report.Holds = m.ActiveGroups()

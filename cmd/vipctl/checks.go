@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
-	"vipd/cluster/core/state"
 )
 
 func (c *ctl) checksCommand() *cobra.Command {
@@ -21,6 +20,11 @@ is one of:
   waiting       there is no result yet; the node keeps its groups, but gets no new ones
   other role    the node is healthy, but lacks the role that a check with "about: role" looks for
   unknown       the node is not reporting
+
+A check with "about: service" counts only on the holder, and has three more states:
+  starting      it has not passed yet, and its start_period is not over
+  as client     the node tests the holder's service through the virtual IP, which moves nothing
+  idle          the node has nothing to test
 
 GROUPS lists the groups that use the check, each with its weight. A negative weight lowers the
 node's priority while the check fails, and a positive one raises it while the check passes. With
@@ -45,12 +49,9 @@ func checksText(list api.CheckList, p paint) string {
 			})
 		}
 		for _, n := range c.Nodes {
-			if c.About == state.AboutRole && n.State == "failing" {
-				n.State = "other role"
-			}
 			rows = append(rows, row{
-				cells: []string{c.Name, n.Node, n.State, ago(n.Since, time.Now()), groups, orDash(n.Text)},
-				bad:   n.State == "failing",
+				cells: []string{c.Name, n.Node, n.Describe(), ago(n.Since, time.Now()), groups, orDash(n.Text)},
+				bad:   n.IsFault(),
 			})
 		}
 	}

@@ -99,7 +99,7 @@ var ranking = api.Status{Groups: []api.GroupStatus{
 	{
 		Name: "web", State: api.GroupServing, Summary: "web is served by n2.", Holder: "n2", Assigned: "n2",
 		Next:   []string{"n4", "n1", "n6"},
-		Reason: "preempt: priority 90 is higher than 80 on n1 (check nginx fails: -20)", LastOutage: outage,
+		Reason: "priority 90 preempts priority 80 on n1 (check nginx fails: -20)", LastOutage: outage,
 		Nodes: []api.Candidate{
 			{
 				Node: "n2", Eligible: true, Priority: 80, HoldingPriority: 90,
@@ -134,10 +134,10 @@ var ranking = api.Status{Groups: []api.GroupStatus{
 
 var simulated = api.SimulateResult{
 	Unchanged: 3, Assumed: []string{"automatic moves are paused"}, Groups: []placement.Outcome{
-		{Group: "db", From: "n1", Reason: "n1 stopped responding; no other node is eligible"},
+		{Group: "db", From: "n1", Reason: "n1 stopped responding, and no other node is eligible"},
 		{
 			Group: "web", From: "n1", To: "n2", After: 10 * time.Second,
-			Reason: "preempt: priority 110 is higher than 90 on n1",
+			Reason: "priority 110 preempts priority 90 on n1",
 		},
 	},
 }
@@ -315,7 +315,7 @@ func TestCommands(t *testing.T) {
 		{
 			name: "move", args: "move web n2",
 			daemon: &daemon{
-				moved:    api.GroupStatus{Name: "web", Holder: "n2", Assigned: "n2", Reason: "moved by an operator"},
+				moved:    api.GroupStatus{Name: "web", Holder: "n2", Assigned: "n2", Reason: "an operator moved it"},
 				progress: []string{"moving web to n2"},
 			},
 		},
@@ -389,7 +389,7 @@ func TestCommands(t *testing.T) {
 				status: api.Status{
 					Groups: []api.GroupStatus{{
 						Name: "web", State: api.GroupServing, Summary: "web is served by n1.", Holder: "n1",
-						Assigned: "n1", Reason: "new group",
+						Assigned: "n1", Reason: "the group is new",
 					}},
 				},
 			},

@@ -23,7 +23,8 @@ func (c *ctl) drillCommand() *cobra.Command {
 		Short: "Rehearse a failover on the live cluster",
 		Long: `drill makes the holder of a group stop renewing its lease for a few seconds, which causes a real failover. It
 first says what will happen and asks for confirmation. Afterwards it reports which node took over, how long the
-addresses were down, whether other nodes can reach them, and whether the hooks succeeded.
+addresses were down, whether other nodes can reach them, and whether the hooks succeeded. It tests the service only
+if the group has a check with "about: service".
 
 Clients notice a drill: open connections break. One lease covers everything that a node holds, so all of the holder's
 groups fail over. As in a crash, release scripts do not run.
@@ -167,6 +168,34 @@ func hookTable(r api.DrillResult, p paint) string {
 	return table(p, []string{"GROUP", "NODE", "HOOK", "SCRIPT", "RESULT"}, rows)
 }
 
+// testedNotes says for which groups the drill has tested the service, and from where.
+func testedNotes(groups []api.DrillFailover) (notes []string) {
+	var untested, onHolder, fromClients []string
+	for _, g := range groups {
+		switch {
+		case len(g.ServiceChecks) == 0:
+			untested = append(untested, g.Name)
+		case len(g.Clients) == 0:
+			onHolder = append(onHolder, g.Name)
+		default:
+			fromClients = append(fromClients, g.Name)
+		}
+	}
+	for _, row := range []struct {
+		groups []string
+		format string
+	}{
+		{fromClients, "The service of %s works on the new holder, and from another host."},
+		{onHolder, "The service of %s was tested only on the new holder itself, not from another host."},
+		{untested, "Only the address of %s was tested, not the service. A check with `about: service` would test that."},
+	} {
+		if len(row.groups) > 0 {
+			notes = append(notes, fmt.Sprintf(row.format, condition.Enumerate(row.groups)))
+		}
+	}
+	return notes
+}
+
 // drillNotes says what the tables do not show, and how to undo the drill.
 func drillNotes(r api.DrillResult) string {
 	var b strings.Builder
@@ -175,6 +204,9 @@ func drillNotes(r api.DrillResult) string {
 	}
 	if !r.Passed {
 		return b.String()
+	}
+	for _, note := range testedNotes(r.Groups) {
+		fmt.Fprintln(&b, note)
 	}
 	fmt.Fprintf(&b, "%s served until its lease ran out. A power failure would add up to %s of downtime.\n",
 		r.Plan.Node, state.BriefDuration(r.Plan.CrashDowntime-r.Plan.Downtime))

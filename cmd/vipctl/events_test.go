@@ -26,7 +26,7 @@ func someEvents() []state.Event {
 	list := []state.Event{
 		{Seq: 300000, Kind: state.EventCreated, Node: "n1", Reason: "cluster c1", By: eve},
 		{Seq: 400000, Kind: state.EventApplied, Reason: "group web added", By: eve},
-		{Seq: 500000, Kind: state.EventHolder, Group: "web", Node: "n1", Generation: 1, Reason: "new group"},
+		{Seq: 500000, Kind: state.EventHolder, Group: "web", Node: "n1", Generation: 1, Reason: "the group is new"},
 		{Seq: 600000, Kind: state.EventLost, Node: "n1", Reason: "missed its lease renewals"},
 		{
 			Seq: 600001, Kind: state.EventHolder, Group: "web", From: "n1", Node: "n2", Generation: 2,

@@ -34,7 +34,8 @@ STATE of a node:
   unreachable   the local node cannot reach it, and has no quorum to decide whether it has failed
 
 STATE of a group:
-  serving       a node has the addresses, other nodes can reach them, and the health checks pass
+  serving       a node has the addresses, other nodes can reach them, and the health checks pass;
+                the service itself is tested only by a check with "about: service"
   backup        a VRRP router outside the cluster has the addresses, and the holder is its backup
   unverified    a node has the addresses, but nothing confirms that clients can reach them
   degraded      a node has the addresses, but a health check is failing there
@@ -161,6 +162,9 @@ func (v statusView) conditions(all condition.List) string {
 		}
 		for i, c := range shown {
 			fmt.Fprintln(&b, v.condition(c))
+			for _, consequence := range c.Consequences {
+				fmt.Fprintf(&b, "  - %s.\n", consequence.Message())
+			}
 			if i == len(shown)-1 || shown[i+1].Remedy() != c.Remedy() {
 				fmt.Fprintln(&b, "    "+c.Remedy())
 			}

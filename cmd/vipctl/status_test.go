@@ -52,7 +52,7 @@ func troubledCluster(since time.Time) api.Status {
 		},
 		api.GroupStatus{
 			Name: "site10", State: api.GroupServing, Holder: "n1", Assigned: "n1", Since: since,
-			Pinned: true, Preferred: "n2", Reason: "moved by an operator",
+			Pinned: true, Preferred: "n2", Reason: "an operator moved it",
 			Addresses: []string{"192.0.2.1/24", "192.0.2.2/24", "192.0.2.3/24", "192.0.2.4/24"},
 		},
 		api.GroupStatus{

@@ -4,12 +4,23 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"vipd/cluster/status"
 )
 
 // validation is the result of a successful `vipctl validate`.
 type validation struct {
-	Groups int `json:"groups"`
-	Checks int `json:"checks"`
+	Groups   int      `json:"groups"`
+	Checks   int      `json:"checks"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+func (v validation) text(p paint) string {
+	text := fmt.Sprintf("the specification is valid (groups: %d, checks: %d)\n", v.Groups, v.Checks)
+	for _, warning := range v.Warnings {
+		text += p.warn("warning: "+warning) + "\n"
+	}
+	return text
 }
 
 func (c *ctl) validateCommand() *cobra.Command {
@@ -19,7 +30,7 @@ func (c *ctl) validateCommand() *cobra.Command {
 		Short: "Check a specification without contacting a daemon",
 		Long: `validate checks the syntax and consistency of a specification. It needs no daemon and no privileges,
 so it suits Git hooks and CI. It prints every problem with its line and a remedy, and exits with
-status 1 if there is any.
+status 1 if there is any. It also warns of a check that can never move its group.
 
 validate cannot tell whether the hosts have the interfaces and scripts that the file names. vipctl
 apply --dry-run checks that as well.`,
@@ -31,9 +42,8 @@ apply --dry-run checks that as well.`,
 				return err
 			}
 			result := validation{Groups: len(s.Groups), Checks: len(s.Checks)}
-			return c.print(result, func() string {
-				return fmt.Sprintf("the specification is valid (groups: %d, checks: %d)\n", result.Groups, result.Checks)
-			})
+			result.Warnings = status.IneffectiveChecks(s.Groups, s.Checks)
+			return c.print(result, func() string { return result.text(paintFor(c.stdout)) })
 		},
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the file to check; - reads standard input")

@@ -156,6 +156,7 @@ exec setpriv --bounding-set "-all,+sys_chroot$2" --inh-caps -all chroot . /usr/s
 
 // runImage unpacks the image and starts it on additional hosts, where it joins the cluster as a member and as a witness.
 func (s *scenario) runImage(c checkout) {
+	s.each(func(h *host) { h.run("nft insert rule inet filter input ip saddr 192.168.1.14-192.168.1.15 accept") })
 	for _, run := range []struct{ name, address, capabilities, args string }{
 		{"member", "192.168.1.14/24", ",+net_admin,+net_raw", ""},
 		{"witness", "192.168.1.15/24", "", "--witness"},

@@ -43,7 +43,8 @@ func TestPage(t *testing.T) {
 	s.Must(err)
 	page := reach(t, c.Nodes[0])
 	ctx := browser(t)
-	awaitHeading(t, ctx, page, "All 3 groups are served. One node can fail without an outage.")
+	awaitHeading(t, ctx, page, "All 3 groups are served. One node can fail without an outage. "+
+		"Only the addresses were tested, not the services.")
 	shoot(t, ctx, "healthy", 1200, false)
 
 	client := watch(s)

@@ -77,7 +77,7 @@ func TestLongPrometheus(t *testing.T) {
 	p.checkDashboard()
 
 	slow := c.Nodes[1].Host
-	s.Must(slow.Impair(lab.Impairment{Delay: 95 * time.Millisecond, Jitter: 5 * time.Millisecond}))
+	s.Must(slow.Impair(lab.Impairment{Delay: 315 * time.Millisecond, Jitter: 5 * time.Millisecond}))
 	p.await("node2 has a high latency", "VipdLeaseTight")
 	s.Must(slow.Repair())
 	s.Must(c.AwaitHealthy(s.Wait()))
@@ -98,11 +98,12 @@ func TestLongPrometheus(t *testing.T) {
 		s.Must(holder.Kill())
 		moved := func(g api.GroupStatus) bool { return g.Holder != "" && g.Holder != holder.Name }
 		s.Must(c.AwaitGroup(s.Wait(), "web", "has moved", moved))
-		p.await("a voter is down", "VipdNoRedundancy", "VipdNodeDown")
+		p.await("a voter is down", "VipdNodeDown")
 		s.Must(holder.Start(s.Wait()))
 		s.Must(c.AwaitHealthy(s.Wait()))
 	}
 	p.await("web keeps moving", "VipdFlapping")
+	p.checkDowntimePanel()
 	s.Must(c.Nodes[0].Kill())
 	s.Must(c.Nodes[1].Kill())
 	p.await("the quorum is lost", "VipdNoQuorum", "VipdGroupUnknown")
@@ -279,8 +280,8 @@ func (p *prometheus) await(when string, alerts ...string) {
 	}
 }
 
-// checkDashboard runs the queries of the Grafana dashboard's panels.
-func (p *prometheus) checkDashboard() {
+// dashboardQueries returns the queries of the Grafana dashboard's panels, for rates over an interval.
+func (p *prometheus) dashboardQueries(interval string) (queries []string) {
 	p.Helper()
 	data, err := os.ReadFile(packaged + "grafana-dashboard.json")
 	if err != nil {
@@ -291,7 +292,15 @@ func (p *prometheus) checkDashboard() {
 		if err := json.Unmarshal(m[1], &expr); err != nil {
 			p.Fatal(err)
 		}
-		expr = strings.NewReplacer("$job", "vipd", "$__rate_interval", "10s").Replace(expr)
+		queries = append(queries, strings.NewReplacer("$job", "vipd", "$__rate_interval", interval).Replace(expr))
+	}
+	return queries
+}
+
+// checkDashboard runs the dashboard's queries on a cluster that has had no failover yet.
+func (p *prometheus) checkDashboard() {
+	p.Helper()
+	for _, expr := range p.dashboardQueries("10s") {
 		n, err := p.query(p.Context(), expr)
 		if err != nil {
 			p.Error(err)
@@ -299,6 +308,19 @@ func (p *prometheus) checkDashboard() {
 		mayBeEmpty := regexp.MustCompile("bond|check|moves|interruption").MatchString(expr)
 		if n == 0 && !mayBeEmpty {
 			p.Errorf("the dashboard's query has no result: %s", expr)
+		}
+	}
+}
+
+// checkDowntimePanel checks that the dashboard shows the failovers that have just happened.
+func (p *prometheus) checkDowntimePanel() {
+	p.Helper()
+	for _, expr := range p.dashboardQueries("10m") {
+		if !strings.Contains(expr, "interruption") {
+			continue
+		}
+		if n, err := p.query(p.Context(), expr); n == 0 || err != nil {
+			p.Errorf("the dashboard's query has no result (%v): %s", err, expr)
 		}
 	}
 }

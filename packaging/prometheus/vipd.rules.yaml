@@ -19,7 +19,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "No node of {{ $labels.job }} has a quorum"
-      description: "No virtual IP is served. `vipctl status` on any node shows which voters are missing."
+      description: "Only groups with `on_quorum_loss: vrrp` are served. `vipctl status` on any node shows which voters are missing."
   - alert: VipdSplitBrain
     expr: sum by (job, group) (vipd_group_active) > 1
     for: 1m # Scrapes are not simultaneous, so a normal move can look like this once.
@@ -74,13 +74,15 @@ groups:
     annotations:
       summary: "vipd on {{ $labels.instance }} cannot be scraped"
       description: "Check `systemctl status vipd` on that host."
-  # Every condition that has no alert of its own, including those that later releases add.
+  # Every condition that has no alert of its own, including those that later releases add. VipdNodeDown covers
+  # a dead node if that node is scraped.
   - alert: VipdCondition
     expr: |
       max by (job, code, subject) (vipd_condition{
         severity!="info",
         code!~"group_unverified|attach_unverified|pings_dropped|check_failing|single_point_of_failure|paused|node_drained"
       })
+      unless on (job, code, subject) (vipd_condition{code=~"node_failed|node_stopped"} and on (job) up == 0)
     for: 5m
     labels: {severity: warning}
     annotations:

@@ -27,13 +27,14 @@ func (f fakeLinks) Status(string) (bond.Status, error) { return f.status, nil }
 // hostMonitor returns a monitor of node a that may run no scripts.
 func hostMonitor(view *state.State, host fakeHost, bonds fakeLinks) *Monitor {
 	return NewMonitor(Options{
-		Node:     "a",
-		Log:      clustertest.Quiet(),
-		Replica:  clustertest.ReplicaOf(view),
-		Scripts:  script.NewRunner(script.Policy{}),
-		Host:     host,
-		Bonds:    bonds,
-		OnChange: func() {},
+		HoldersChanged: new(loop.Topic),
+		Node:           "a",
+		Log:            clustertest.Quiet(),
+		Replica:        clustertest.ReplicaOf(view),
+		Scripts:        script.NewRunner(script.Policy{}),
+		Host:           host,
+		Bonds:          bonds,
+		OnChange:       func() {},
 	})
 }
 

@@ -39,7 +39,7 @@ func httpRunner(h state.HTTPCheck) runFunc {
 			err = urlErr.Err // omits the URL, whose query may be confidential
 		}
 		if err != nil {
-			return failed(err)
+			return outcome{Text: script.OneLine(err.Error()), NoResponse: true}
 		}
 		defer response.Body.Close()
 		if response.StatusCode != h.Status {

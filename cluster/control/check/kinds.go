@@ -19,6 +19,8 @@ func (m *Monitor) runFuncOf(c state.Check) runFunc {
 		return tcpRunner(c.TCP)
 	case c.HTTP != nil:
 		return httpRunner(*c.HTTP)
+	case c.DNS != nil:
+		return dnsRunner(*c.DNS)
 	case c.Process != nil:
 		return processRunner(c.Process)
 	case c.File != "":

@@ -7,6 +7,7 @@ package check
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,7 +30,11 @@ type Options struct {
 	Scripts script.Executor
 	Host    Host
 	Bonds   Bonds
-	Metrics prometheus.Registerer // nil: the metrics are not exported
+	// HolderOf returns the node that serves a group now, or "". It is called only for groups with a service check.
+	HolderOf func(group string) string
+	// HoldersChanged is notified when a result of HolderOf may have changed.
+	HoldersChanged *loop.Topic
+	Metrics        prometheus.Registerer // nil: the metrics are not exported
 	// OnChange is called when the result of Monitor.Status has changed. It must not block.
 	OnChange func()
 }
@@ -55,9 +60,23 @@ type Monitor struct {
 	tasks map[string]*task // by the name of the check
 }
 
+// job is a check that this node has to run.
+type job struct {
+	check state.Check
+	// holder and groups say what a service check tests: the service of these groups on that node.
+	holder string
+	groups []string
+}
+
+// continues reports whether the result of j stays valid for next. A service check starts over for each group that arrives.
+func (j job) continues(next job) bool {
+	isNew := func(group string) bool { return !slices.Contains(j.groups, group) }
+	return j.check.Same(&next.check) && j.holder == next.holder && !slices.ContainsFunc(next.groups, isNew)
+}
+
 // task is a check that is being repeated.
 type task struct {
-	check  state.Check
+	job
 	result *debouncer
 	cancel context.CancelFunc
 }
@@ -66,7 +85,7 @@ type task struct {
 func NewMonitor(opts Options) *Monitor {
 	return &Monitor{
 		opts:  opts,
-		wake:  loop.Subscribe(opts.Replica.Commits().Later()),
+		wake:  loop.Subscribe(opts.Replica.Commits().Later(), opts.HoldersChanged),
 		tasks: map[string]*task{},
 		duration: promauto.With(opts.Metrics).NewGaugeVec(prometheus.GaugeOpts{
 			Name: "vipd_check_duration_seconds",
@@ -79,21 +98,46 @@ func NewMonitor(opts Options) *Monitor {
 func (m *Monitor) Run(ctx context.Context) error {
 	defer m.runs.Wait()
 	loop.Run(ctx, m.wake, func() time.Duration {
-		m.set(ctx, checksFor(m.opts.Replica.View(), m.opts.Node))
+		m.set(ctx, m.jobs(m.opts.Replica.View()))
 		return loop.UntilWoken
 	})
 	return nil
 }
 
-// checksFor returns the checks of the groups that node may hold, by name.
-func checksFor(view *state.State, node string) map[string]state.Check {
-	checks := map[string]state.Check{}
+// jobs returns the checks of the groups that this node may hold, by name.
+func (m *Monitor) jobs(view *state.State) map[string]job {
+	jobs := map[string]job{}
 	for name, c := range view.Checks {
-		if view.UsedOn(node, name) {
-			checks[name] = *c
+		switch {
+		case !view.UsedOn(m.opts.Node, name):
+		case c.About != state.AboutService:
+			jobs[name] = job{check: *c}
+		default:
+			if j := m.serviceJob(view, c); j.holder != "" {
+				jobs[name] = j
+			}
 		}
 	}
-	return checks
+	return jobs
+}
+
+// serviceJob returns how this node runs a service check: as the holder of some of its groups, or else as a client. The job
+// has no holder if there is nothing to test.
+func (m *Monitor) serviceJob(view *state.State, c *state.Check) job {
+	own, asClient := job{check: *c}, job{check: *c}
+	for _, g := range view.Catalog().ByCheck[c.Name] {
+		switch holder := m.opts.HolderOf(g.Name); {
+		case holder == m.opts.Node:
+			own.holder = holder
+			own.groups = append(own.groups, g.Name)
+		case view.RunsAsClient(g, c.Name):
+			asClient.holder = holder
+		}
+	}
+	if own.holder != "" {
+		return own
+	}
+	return asClient
 }
 
 // Status returns the status of each running check, by name.
@@ -101,27 +145,30 @@ func (m *Monitor) Status() map[string]Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	statuses := make(map[string]Status, len(m.tasks))
+	now := time.Now()
 	for name, t := range m.tasks {
-		statuses[name] = t.result.Status
+		statuses[name] = t.result.statusAt(now)
 	}
 	return statuses
 }
 
 // set replaces the running checks. An unchanged check keeps running and keeps its status.
-func (m *Monitor) set(ctx context.Context, wanted map[string]state.Check) {
+func (m *Monitor) set(ctx context.Context, wanted map[string]job) {
 	changed := false
 	m.mu.Lock()
 	for name, t := range m.tasks {
-		if c, ok := wanted[name]; !ok || !c.Same(&t.check) {
+		if j, ok := wanted[name]; ok && t.continues(j) {
+			t.groups = j.groups
+		} else {
 			t.cancel()
 			delete(m.tasks, name)
 			changed = true
 		}
 	}
 	now := time.Now() // checks that start together stay in phase, so the host wakes once for all of them
-	for name, c := range wanted {
+	for name, j := range wanted {
 		if m.tasks[name] == nil {
-			m.tasks[name] = m.start(ctx, name, c, now)
+			m.tasks[name] = m.start(ctx, name, j, now)
 			changed = true
 		}
 	}
@@ -132,9 +179,15 @@ func (m *Monitor) set(ctx context.Context, wanted map[string]state.Check) {
 }
 
 // start repeats a check until ctx ends or the returned task is canceled.
-func (m *Monitor) start(ctx context.Context, name string, c state.Check, now time.Time) *task {
+func (m *Monitor) start(ctx context.Context, name string, j job, now time.Time) *task {
+	c := j.check
 	ctx, cancel := context.WithCancel(ctx)
-	t := &task{check: c, result: newDebouncer(c, now), cancel: cancel}
+	t := &task{job: j, result: newDebouncer(c, now), cancel: cancel}
+	t.result.Holder = j.holder
+	t.result.AsClient = j.holder != "" && j.holder != m.opts.Node
+	if !t.result.AsClient {
+		t.result.startBy = now.Add(c.StartPeriod)
+	}
 	run := m.runFuncOf(c)
 	timed := func(ctx context.Context) outcome {
 		timer := prometheus.NewTimer(prometheus.ObserverFunc(m.duration.WithLabelValues(name).Set))
@@ -196,6 +249,7 @@ func repeat(ctx context.Context, c state.Check, due time.Time, run runFunc, reco
 // runWithTimeout records a failure as soon as the timeout expires, but returns only when the run has returned. A script
 // that ignores SIGTERM takes two more seconds.
 func runWithTimeout(ctx context.Context, timeout time.Duration, run runFunc, record func(outcome)) {
+	began := time.Now()
 	runCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var running sync.WaitGroup
@@ -209,8 +263,9 @@ func runWithTimeout(ctx context.Context, timeout time.Duration, run runFunc, rec
 	case <-runCtx.Done():
 	}
 	if runCtx.Err() != nil {
-		o = outcome{Text: "timed out after " + timeout.String()}
+		o = outcome{Text: "timed out after " + timeout.String(), NoResponse: true}
 	}
+	o.Began = began
 	if ctx.Err() == nil {
 		record(o)
 	}

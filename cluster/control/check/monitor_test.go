@@ -38,7 +38,7 @@ func TestMonitorFollowsTheSpecification(t *testing.T) {
 	changed := notifications(m)
 	path := filepath.Join(t.TempDir(), "f")
 	value := func(name string) int { return m.Status()[name].Value }
-	m.set(t.Context(), map[string]state.Check{"a": fileCheck(path), "b": fileCheck(path)})
+	m.set(t.Context(), map[string]job{"a": {check: fileCheck(path)}, "b": {check: fileCheck(path)}})
 	await(t, changed, "both have run", func() bool {
 		s := m.Status()
 		return s["a"].State == OK && s["b"].State == OK
@@ -52,7 +52,7 @@ func TestMonitorFollowsTheSpecification(t *testing.T) {
 	other := fileCheck(path)
 	other.Weight = 9
 	elsewhere := fileCheck(path + ".none")
-	m.set(t.Context(), map[string]state.Check{"a": other, "c": elsewhere})
+	m.set(t.Context(), map[string]job{"a": {check: other}, "c": {check: elsewhere}})
 	await(t, changed, "c has replaced b", func() bool {
 		s := m.Status()
 		return len(s) == 2 && s["c"].State == OK
@@ -60,7 +60,7 @@ func TestMonitorFollowsTheSpecification(t *testing.T) {
 	if s := m.Status()["a"]; s.Value != 7 || !s.Since.Equal(since) {
 		t.Errorf("changing the weight reset the status of a: %+v", s)
 	}
-	m.set(t.Context(), map[string]state.Check{"a": elsewhere})
+	m.set(t.Context(), map[string]job{"a": {check: elsewhere}})
 	await(t, changed, "a reads the other file", func() bool {
 		return len(m.Status()) == 1 && value("a") == 0 && m.Status()["a"].State == OK
 	})
@@ -81,7 +81,7 @@ func TestMonitorEndsScripts(t *testing.T) {
 		}
 		pid := filepath.Join(dir, name+".pid")
 		for started := false; !started; c.Timeout *= 2 { // until the timeout lets the script start
-			m.set(t.Context(), map[string]state.Check{name: c})
+			m.set(t.Context(), map[string]job{name: {check: c}})
 			await(t, changed, name+" fails", func() bool { return m.Status()[name].State == Failing })
 			if text := m.Status()[name].Text; text != "timed out after "+c.Timeout.String() {
 				t.Fatalf("%s: %q", name, text)
@@ -103,7 +103,7 @@ func TestMonitorLeavesNothingBehind(t *testing.T) {
 			Script:   &state.ScriptCheck{Path: writeScript(t, dir, "s", "echo $$ > "+pid+"; sleep 1002")},
 			Interval: time.Minute, Timeout: time.Minute, Rise: 1, Fall: 1,
 		}
-		m.set(t.Context(), map[string]state.Check{"s": c})
+		m.set(t.Context(), map[string]job{"s": {check: c}})
 		readPid(t, pid)
 	})
 	awaitExit(t, pid)
@@ -152,7 +152,7 @@ func TestChecksRunOnlyOnCandidates(t *testing.T) {
 	))
 	names := func(node string) (list map[string]bool) {
 		list = map[string]bool{}
-		for name := range checksFor(view, node) {
+		for name := range (&Monitor{opts: Options{Node: node}}).jobs(view) {
 			list[name] = true
 		}
 		return list

@@ -13,6 +13,22 @@ type Status struct {
 	Since time.Time `json:"since"`           // when State last changed, by the node's wall clock
 	Value int       `json:"value,omitempty"` // the number in the file of a file check
 	Text  string    `json:"text,omitempty"`  // one line about the last run
+	// NoResponse is set if the check fails because its runs time out, or because its HTTP server does not respond.
+	NoResponse bool `json:"no_response,omitempty"`
+	// FailingFor is the time since the start of the last successful run, and 0 unless the check is Failing or Starting.
+	// Unlike Since, it does not depend on synchronized clocks.
+	FailingFor time.Duration `json:"failing_for,omitempty"`
+	// Holder is the node whose service a service check tests. AsClient is set if that is another node.
+	Holder   string `json:"holder,omitempty"`
+	AsClient bool   `json:"as_client,omitempty"`
+}
+
+// Fails reports whether the check is Failing or Starting.
+func (s Status) Fails() bool { return s.State == Failing || s.State == Starting }
+
+// LacksRole reports whether a check has found that the node is healthy but has another role. c may be nil.
+func (s Status) LacksRole(c *state.Check) bool {
+	return c != nil && c.About == state.AboutRole && !s.NoResponse
 }
 
 // State says whether a check passes.
@@ -21,8 +37,10 @@ type State string
 // The states of a check.
 const (
 	Waiting State = "waiting" // the first run has not finished
-	OK      State = "ok"
-	Failing State = "failing"
+	// Starting means that a service check has not passed yet, and that its start period is not over.
+	Starting State = "starting"
+	OK       State = "ok"
+	Failing  State = "failing"
 )
 
 // outcome is the result of one run.
@@ -30,6 +48,10 @@ type outcome struct {
 	OK    bool
 	Value int
 	Text  string
+	// NoResponse marks a failure that cannot be the reply of a healthy service.
+	NoResponse bool
+	// Began is when the run began.
+	Began time.Time
 }
 
 func failed(err error) outcome { return outcome{Text: script.OneLine(err.Error())} }
@@ -40,11 +62,15 @@ type debouncer struct {
 	Status
 	rise, fall int
 	hasRun     bool
-	streak     int // consecutive outcomes that contradict State
+	streak     int       // consecutive outcomes that contradict State
+	silences   int       // consecutive outcomes with NoResponse
+	passedAt   time.Time // when the last successful run began
+	startBy    time.Time // failures before this time do not count until the check has passed once
 }
 
 func newDebouncer(c state.Check, now time.Time) *debouncer {
 	d := &debouncer{Status: Status{State: Waiting, Since: now}, rise: c.Rise, fall: c.Fall}
+	d.passedAt = now.Add(-c.Interval) // Whatever the first run finds may have begun before it.
 	if c.InitFail {
 		d.State = Failing
 		d.Text = "it has not run yet"
@@ -52,16 +78,19 @@ func newDebouncer(c state.Check, now time.Time) *debouncer {
 	return d
 }
 
-// add applies an outcome and reports whether State or Value changed.
+// add applies an outcome and reports whether State, Value or NoResponse changed.
 func (d *debouncer) add(now time.Time, o outcome) bool {
 	before := d.Status
 	d.Value = o.Value
 	d.Text = o.Text
 
 	observed, threshold := Failing, d.fall
-	if o.OK {
+	switch {
+	case o.OK:
 		observed = OK
 		threshold = d.rise
+	case !d.hasRun && now.Before(d.startBy):
+		observed = Starting
 	}
 	d.streak++
 	switch {
@@ -72,6 +101,24 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 		d.Since = now
 		d.streak = 0
 	}
-	d.hasRun = true
-	return d.State != before.State || d.Value != before.Value
+	if o.OK && d.State == OK {
+		d.passedAt = o.Began
+	}
+	d.silences++
+	if !o.NoResponse {
+		d.silences = 0
+	}
+	isFirstSilence := o.NoResponse && before.State != Failing
+	d.NoResponse = d.State == Failing && (d.silences >= d.fall || isFirstSilence || before.NoResponse && o.NoResponse)
+	d.hasRun = observed != Starting
+	return d.State != before.State || d.Value != before.Value || d.NoResponse != before.NoResponse
+}
+
+// statusAt returns the status at a time.
+func (d *debouncer) statusAt(now time.Time) Status {
+	status := d.Status
+	if status.Fails() {
+		status.FailingFor = now.Sub(d.passedAt)
+	}
+	return status
 }

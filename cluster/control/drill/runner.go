@@ -41,13 +41,24 @@ func Duration(profile state.Profile) time.Duration { return profile.Lease + take
 
 // Timeout returns how long a drill of some groups lasts at most, provided that the cluster keeps its quorum.
 func Timeout(view *state.State, groups []string) time.Duration {
-	var longestPrepare time.Duration
+	var longestStart time.Duration
 	for _, name := range groups {
-		if g := view.Groups[name]; g != nil && g.Prepare != nil {
-			longestPrepare = max(longestPrepare, g.Prepare.Timeout)
+		if g := view.Groups[name]; g != nil {
+			longestStart = max(longestStart, startTime(view, g))
 		}
 	}
-	return Duration(view.Profile) + longestPrepare + probeTime + settleTimeout
+	return Duration(view.Profile) + longestStart + probeTime + settleTimeout
+}
+
+// startTime returns how long a new holder may take to prepare a group and to start its service.
+func startTime(view *state.State, g *state.Group) (longest time.Duration) {
+	for _, name := range view.ServiceChecks(g) {
+		longest = max(longest, view.Checks[name].StartPeriod)
+	}
+	if g.Prepare != nil {
+		longest += g.Prepare.Timeout
+	}
+	return longest
 }
 
 // Options configure a [Runner].
@@ -188,5 +199,8 @@ func allServed(view *state.State, drill *state.Drill) bool {
 }
 
 func isProbed(view *state.State, groups []string) bool {
-	return slices.ContainsFunc(groups, func(name string) bool { return view.Groups[name] != nil && view.Groups[name].Probe })
+	return slices.ContainsFunc(groups, func(name string) bool {
+		g := view.Groups[name]
+		return g != nil && (g.Probe || len(view.ServiceChecks(g)) > 0)
+	})
 }

@@ -141,6 +141,21 @@ func (c Cluster) failsOnAll(name string) bool {
 	return true
 }
 
+// HolderOf returns the node whose current report says that it serves a group, or "". Right after a failover two reports
+// may say so. This node's own counts then, or else the one that arrived last.
+func (c Cluster) HolderOf(group string) (holder string) {
+	if c.Own().Holds[group] != 0 {
+		return c.Self
+	}
+	for node, report := range c.Reports() {
+		isNewer := holder == "" || c.ReportedAt(node).After(c.ReportedAt(holder))
+		if report.Holds[group] != 0 && c.IsCurrent(node) && isNewer {
+			holder = node
+		}
+	}
+	return holder
+}
+
 // ProbeVerdicts applies [ProbeVerdicts] to the current reports.
 func (c Cluster) ProbeVerdicts() map[string]*ProbeVerdict { return ProbeVerdicts(c.State, c.Current()) }
 

@@ -24,7 +24,7 @@ func (r Report) encode() []byte {
 	r.InUse = FirstFew(r.InUse)
 	r.Scripts = FirstFew(r.Scripts)
 	r.AttachFailed = FirstFew(r.AttachFailed)
-	r.Outages = FirstFew(r.Outages)
+	r.ServiceFailures = FirstFew(r.ServiceFailures)
 	r.Conditions = r.Conditions[:min(len(r.Conditions), maxListed)]
 	return r.pack()
 }

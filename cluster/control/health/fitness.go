@@ -142,6 +142,11 @@ func (r Report) scoreChecks(view *state.State, g *state.Group, h placement.NodeH
 		status := r.Checks[u.Name]
 		switch {
 		case c == nil:
+		case c.About == state.AboutService:
+			// The holder may keep the group if no other node can take it. A client's result moves nothing.
+			if status.State == check.Failing && r.Holds[g.Name] != 0 && !status.AsClient {
+				h.Refused[g.Name] = describeFailure(u.Name, status)
+			}
 		case r.Outside[u.Name]:
 			adjust(h, g.Name, placement.Adjustment{},
 				fmt.Sprintf("check %s fails on all nodes, so it does not count", u.Name))
@@ -165,7 +170,7 @@ func scoreResult(c *state.Check, u state.CheckUse, status check.Status, group st
 		what += " (reversed)"
 	}
 	if u.Excludes(fails) {
-		exclude(h, group, what+because(status.Text), c.About == state.AboutRole)
+		exclude(h, group, what+because(status.Text), status.LacksRole(c))
 		return
 	}
 	by, most := u.Adds(fails)
@@ -221,14 +226,14 @@ func because(text string) string {
 	if text == "" {
 		return ""
 	}
-	return ": " + text
+	return " (" + text + ")"
 }
 
 // Failing returns the node's failing checks with their messages, sorted. It omits checks with `about: role`.
 func (r Report) Failing(view *state.State) []string {
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(r.Checks)) {
-		if status := r.Checks[name]; status.State == check.Failing && !view.LooksForRole(name) {
+		if status := r.Checks[name]; status.State == check.Failing && !status.AsClient && !status.LacksRole(view.Checks[name]) {
 			list = append(list, strings.TrimSpace(name+because(status.Text)))
 		}
 	}

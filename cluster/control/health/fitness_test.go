@@ -133,7 +133,7 @@ func TestChecksAdjustPriority(t *testing.T) {
 		{"positive and ok", ok, uses(nginx(30)), 30, "check nginx is ok: +30", ""},
 		{"positive and failing", fails, uses(nginx(30)), 0, "", ""},
 		{"no weight and ok", ok, uses(nginx(0)), 0, "", ""},
-		{"no weight and failing", fails, uses(nginx(0)), 0, "", "check nginx fails: no such process"},
+		{"no weight and failing", fails, uses(nginx(0)), 0, "", "check nginx fails (no such process)"},
 		{
 			"two checks", results{"nginx": fails["nginx"], "uplink": {State: check.OK}},
 			uses(nginx(-20), state.CheckUse{Name: "uplink", Weight: 5}), -15,

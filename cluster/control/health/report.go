@@ -9,7 +9,6 @@ import (
 
 	"vipd/cluster/condition"
 	"vipd/cluster/control/check"
-	"vipd/cluster/core/state"
 	"vipd/vrrp"
 )
 
@@ -33,8 +32,6 @@ type Report struct {
 	Scripts map[string]string `json:"scripts,omitempty"`
 	// Routers has the node's virtual routers, by group.
 	Routers map[string]RouterStatus `json:"routers,omitempty"`
-	// Outages has the outages whose end the node has observed in the last few seconds, by group.
-	Outages map[string]Outage `json:"outages,omitempty"`
 
 	// Fitness. See [Report.Health] for the effect of these fields on placement.
 
@@ -48,8 +45,8 @@ type Report struct {
 	GroupProblems map[string]string `json:"group_problems,omitempty"`
 	// Avoided has the reason for each group for which the node is the last choice, such as a failed prepare script.
 	Avoided map[string]string `json:"avoided,omitempty"`
-	// Refused has the reason for each group that any other node should take over: the kernel refused an address, or
-	// the attach script keeps failing.
+	// Refused has the reason for each group that any other node should take over: the kernel refused an address,
+	// a service check fails, or the attach script keeps failing.
 	Refused map[string]string `json:"refused,omitempty"`
 	// Flaps lists the groups that the node has lost too often to be preferred for them.
 	Flaps []string `json:"flaps,omitempty"`
@@ -114,6 +111,8 @@ type Report struct {
 	Conditions []condition.Condition `json:"conditions,omitempty"`
 	// InUse maps each new address that the node should hold, but another host has, to that host (see [Cluster.HostOf]).
 	InUse map[string]string `json:"in_use,omitempty"`
+	// ServiceFailures has the groups whose service did not work while the node held them.
+	ServiceFailures map[string]ServiceFailure `json:"service_failures,omitempty"`
 	// AttachFailed has the groups that the node holds and whose attach script fails. See [state.Group.Attach].
 	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
 
@@ -137,13 +136,6 @@ type DegradedLink struct {
 	Link    string `json:"link"`    // the bond, which may be below a VLAN or a bridge
 	Missing int    `json:"missing"` // the number of unusable links
 	Why     string `json:"why"`
-}
-
-// Outage is a period in which a group was not served, as far as one observer knows.
-type Outage struct {
-	EndedBy string `json:"ended_by"` // the node that serves the group now
-	// Length is an upper bound: the observer may have missed that the group was served in between.
-	Length time.Duration `json:"length"`
 }
 
 // RouterStatus is the state of a group's virtual router.
@@ -201,20 +193,4 @@ func (r Report) LinkProblem() string {
 		}
 	}
 	return ""
-}
-
-// UnreachableFor returns for how long clients have been unable to reach a group that the node holds. It returns 0 if
-// nothing is known to keep them from it.
-func (r Report) UnreachableFor(group *state.Group) time.Duration {
-	longest := r.Blackholed[group.Name].For
-	if attach := r.AttachFailed[group.Name]; !attach.Unsure {
-		longest = max(longest, attach.For)
-	}
-	for _, address := range group.Addresses {
-		longest = max(longest, r.IsolatedOn[address.Interface])
-		if r.Interfaces[address.Interface] != "" {
-			longest = max(longest, time.Nanosecond) // The kernel reports a lost carrier at once.
-		}
-	}
-	return longest
 }

@@ -36,6 +36,15 @@ func (r Report) withoutRoutine() Report {
 		failure.For = 0
 		r.AttachFailed[group] = failure
 	}
+	r.Checks = maps.Clone(r.Checks)
+	for name, status := range r.Checks {
+		status.FailingFor = 0
+		r.Checks[name] = status
+	}
+	r.ServiceFailures = maps.Clone(r.ServiceFailures)
+	for group, failure := range r.ServiceFailures {
+		r.ServiceFailures[group] = ServiceFailure{Why: failure.Why}
+	}
 	r.Blackholed = maps.Clone(r.Blackholed)
 	for group, blackhole := range r.Blackholed {
 		blackhole.For = min(blackhole.For, 1) // whether the group is unreachable is not routine
@@ -49,10 +58,9 @@ func (r Report) withoutProgress() Report {
 	r.SpecIndex = 0
 	r.Holds = nil
 	r.Routers = nil
-	r.Outages = nil
+	r.ServiceFailures = nil
 	r.NeighborTests = nil
 	r.Paused = false
-	r.Checks = maps.Clone(r.Checks)
 	for name, status := range r.Checks {
 		status.Text = ""
 		r.Checks[name] = status

@@ -96,48 +96,48 @@ func TestDecide(t *testing.T) {
 		want string // "group>node reason", one per line
 	}{
 		{"a new group goes to the highest priority",
-			newCluster(3).group("web", "", priorities(90, 110, 100)), "web>n2 new group; best priority is 110"},
+			newCluster(3).group("web", "", priorities(90, 110, 100)), "web>n2 the group is new"},
 		{"the best node already holds the group", newCluster(3).group("web", "n2", priorities(90, 110, 100)), ""},
 		{"equal priorities cause no move", newCluster(3).group("web", "n3"), ""},
 		{"a better node preempts",
 			newCluster(2).group("web", "n1", priorities(90, 110)),
-			"web>n2 preempt: priority 110 is higher than 90 on n1"},
+			"web>n2 priority 110 preempts priority 90 on n1"},
 		{"preempt is off",
 			newCluster(2).group("web", "n1", priorities(90, 110), noPreempt), ""},
 		{"a node with priority 0 is never chosen",
-			newCluster(2).group("web", "", priorities(0, 1)), "web>n2 new group; best priority is 1"},
+			newCluster(2).group("web", "", priorities(0, 1)), "web>n2 the group is new"},
 		{"a holder with priority 0 releases the group",
-			newCluster(2).group("web", "n1", priorities(0, 1)), "web>n2 n1: its priority is 0; best priority is 1"},
+			newCluster(2).group("web", "n1", priorities(0, 1)), "web>n2 n1's priority is 0"},
 		{"the holder is stopping",
 			newCluster(2).group("web", "n1").withHealth("n1", stopping),
-			"web>n2 n1: it is stopping; best priority is 100"},
+			"web>n2 n1 is stopping"},
 		{"the only node is stopping",
 			newCluster(1).group("web", "n1").withHealth("n1", stopping),
-			"web> n1: it is stopping; no other node is eligible"},
+			"web> n1 is stopping, and no other node is eligible"},
 		{"an unassigned group has no candidate", newCluster(1).group("web", "").withHealth("n1", stopping), ""},
 		{"a node that has not reported is not chosen",
 			newCluster(2).group("web", "", priorities(110, 90)).withHealth("n1", unreported),
-			"web>n2 new group; best priority is 90"},
+			"web>n2 the group is new"},
 		{"a node that has not reported keeps its groups",
 			newCluster(2).group("web", "n1").withHealth("n1", unreported), ""},
 		{"a suspect node is not chosen",
 			newCluster(2).group("web", "", priorities(110, 90)).withHealth("n1", suspect),
-			"web>n2 new group; best priority is 90"},
+			"web>n2 the group is new"},
 		{"a suspect node keeps its groups",
 			newCluster(2).group("web", "n1").withHealth("n1", suspect), ""},
 		{"the holder lacks the interface",
 			newCluster(2).group("web", "n1").withHealth("n1", lacksInterface("web")),
-			"web>n2 n1: it has no interface bond0; best priority is 100"},
+			"web>n2 n1 has no interface bond0"},
 		{"a new group waits for pending reports",
 			newCluster(2).group("web", "", priorities(110, 90)).withHealth("n1", pending), ""},
 		{"a failover does not wait for pending reports",
 			newCluster(2).group("web", "", priorities(110, 90)).
 				reason(state.Reason{Cause: state.NodeFailed, Node: "n3"}).withHealth("n1", pending),
-			"web>n2 n3 stopped responding; best priority is 90"},
+			"web>n2 n3 stopped responding"},
 		{"a pending report causes no move", newCluster(2).group("web", "n1").withHealth("n1", pending), ""},
 		{"a failing check causes a failover",
 			newCluster(2).group("web", "n1", priorities(110, 100)).withHealth("n1", adjusted(-20)),
-			"web>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)"},
+			"web>n2 priority 100 preempts priority 90 on n1 (haproxy fails: -20)"},
 		{"a small weight causes no failover",
 			newCluster(2).group("web", "n1", priorities(110, 100)).withHealth("n1", adjusted(-10)), ""},
 		{"a weight has no effect without preempt",
@@ -148,15 +148,15 @@ func TestDecide(t *testing.T) {
 			newCluster(2).group("web", "n1", priorities(100, 110)).withHealth("n2", mildly(-20)), ""},
 		{"a mild adjustment does not protect the holder",
 			newCluster(2).group("web", "n1", priorities(100, 110)).withHealth("n1", mildly(-20)),
-			"web>n2 preempt: priority 110 is higher than 100 on n1"},
+			"web>n2 priority 110 preempts priority 100 on n1"},
 		{"a mild adjustment counts when a new holder is chosen",
 			newCluster(3).group("web", "n3", priorities(110, 100, 120)).withHealth("n3", stopping).
 				withHealth("n1", mildly(-20)),
-			"web>n2 n3: it is stopping; best priority is 100"},
+			"web>n2 n3 is stopping"},
 		{"the priority is clamped to 1",
-			newCluster(1).group("web", "").withHealth("n1", adjusted(-500)), "web>n1 new group; best priority is 1"},
+			newCluster(1).group("web", "").withHealth("n1", adjusted(-500)), "web>n1 the group is new"},
 		{"the priority is clamped to 254",
-			newCluster(1).group("web", "").withHealth("n1", adjusted(500)), "web>n1 new group; best priority is 254"},
+			newCluster(1).group("web", "").withHealth("n1", adjusted(500)), "web>n1 the group is new"},
 		{"a positive weight does not override priority 0",
 			newCluster(1).group("web", "", priorities(0)).withHealth("n1", adjusted(50)), ""},
 		{"a stale adjustment is ignored",
@@ -170,7 +170,7 @@ func TestDecide(t *testing.T) {
 			newCluster(2).group("web", "n1", noPreempt).withHealth("n1", refused).withHealth("n1", unreported), ""},
 		{"a refused address moves the group",
 			newCluster(2).group("web", "n1", priorities(110, 100), noPreempt).withHealth("n1", refused),
-			"web>n2 n1: IPv6 is off on its interface eth0; best priority is 100"},
+			"web>n2 IPv6 is off on its interface eth0 on n1"},
 		{"a node with a refused address does not preempt",
 			newCluster(2).group("web", "n2", priorities(110, 100)).withHealth("n1", refused), ""},
 		{"a partial holder stays if all nodes refuse",
@@ -181,7 +181,7 @@ func TestDecide(t *testing.T) {
 			""},
 		{"a partial holder is better than none",
 			newCluster(2).group("web", "n1").withHealth("n1", stopping).withHealth("n2", refused),
-			"web>n2 n1: it is stopping; best priority is 100"},
+			"web>n2 n1 is stopping"},
 		{"a problem with another group is irrelevant",
 			newCluster(2).group("web", "n1").withHealth("n1", lacksInterface("db")), ""},
 	}
@@ -242,14 +242,14 @@ func TestExcludedNodesAreSkipped(t *testing.T) {
 	c.Nodes["n4"].Leaving = true
 	c.Nodes["n5"].Incarnation = ""
 	c.health["n5"] = NodeHealth{} // has not started yet
-	if got := show(Decide(c.State, c.health, 0, nil)); got != "web>n3 n1: it is drained; best priority is 100" {
+	if got := show(Decide(c.State, c.health, 0, nil)); got != "web>n3 n1 is drained" {
 		t.Errorf("got %s", got)
 	}
 }
 
 // A pinned group stays until its holder becomes less healthy than it was when pinned and another node is better.
 func TestPinnedGroup(t *testing.T) {
-	const moves = "web>n2 preempt: priority 110 is higher than %d on n1 (haproxy fails)"
+	const moves = "web>n2 priority 110 preempts priority %d on n1 (haproxy fails)"
 	for _, tt := range []struct {
 		name      string
 		known     int               // the holder's deficit when it was pinned

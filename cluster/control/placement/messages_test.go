@@ -19,7 +19,7 @@ func TestDecisionsIgnoreMessages(t *testing.T) {
 			a.Reason.Cause = rapid.SampledFrom([]state.Cause{
 				state.NewGroup, state.NodeFailed, state.NodeUnhealthy,
 			}).Draw(t, "cause")
-			a.Reason.Detail = rapid.SampledFrom([]string{"", "new group"}).Draw(t, "detail")
+			a.Reason.Detail = rapid.SampledFrom([]string{"", "the group is new"}).Draw(t, "detail")
 			c.withHealth(rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, "node"), func(h *NodeHealth) {
 				h.Unknown = map[string]string{name: "it has not run check nginx yet"}
 			})

@@ -37,50 +37,50 @@ func TestApart(t *testing.T) {
 	}{
 		{"new groups avoid each other regardless of priority",
 			newCluster(3).group("a", "", apart(110, 100, 90)).group("b", "", apart(110, 100, 90)),
-			"a>n1 new group; best priority is 110\nb>n2 new group; best priority is 100"},
+			"a>n1 the group is new\nb>n2 the group is new"},
 		{"separated groups stay", newCluster(2).group("a", "n1", apart(90, 110)).group("b", "n2", apart(110, 90)), ""},
 		{"a late report is no reason to bring groups together",
 			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n2", apart(110, 100)).
 				withHealth("n2", func(h *NodeHealth) { h.Suspect = "late" }), ""},
 		{"a single node holds both",
-			newCluster(1).group("a", "n1", apart()).group("b", "", apart()), "b>n1 new group; best priority is 100"},
+			newCluster(1).group("a", "n1", apart()).group("b", "", apart()), "b>n1 the group is new"},
 		{"the group that gains most moves to a second node",
 			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(100, 110)),
-			"b>n2 apart: n1 held other groups of the same set"},
+			"b>n2 n1 held other groups of the same `apart` set"},
 		{"otherwise the group that loses least moves",
 			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(150, 100)),
-			"a>n2 apart: n1 held other groups of the same set"},
+			"a>n2 n1 held other groups of the same `apart` set"},
 		{"groups without preempt stay",
 			newCluster(2).group("a", "n1", apart(110, 100), noPreempt).group("b", "n1", apart(110, 100), noPreempt), ""},
 		{"a failover avoids the other group",
 			newCluster(3).group("a", "n1", apart(100, 110, 90)).group("b", "n2", apart(100, 110, 90)).
 				withHealth("n1", stopping),
-			"a>n3 n1: it is stopping; best priority is 90"},
+			"a>n3 n1 is stopping"},
 		{"more groups than nodes are spread evenly",
 			newCluster(2).
 				group("a", "n1", apart(110, 100)).
 				group("b", "n1", apart(110, 100)).
 				group("c", "n1", apart(110, 100)).
 				group("d", "", apart(110, 100)),
-			"a>n2 apart: n1 held other groups of the same set\nd>n2 new group; best priority is 100"},
+			"a>n2 n1 held other groups of the same `apart` set\nd>n2 the group is new"},
 		{"a strict group stays unassigned rather than share a node",
 			newCluster(1).group("a", "n1", strict).group("b", "", strict), ""},
 		{"of two strict groups the earlier one stays",
 			newCluster(1).group("b", "n1", strict).group("a", "n1", strict).generation("a", 9),
-			"a> n1: it holds b, which must be kept apart; no other node is eligible"},
+			"a> n1 holds b, which must be kept apart, and no other node is eligible"},
 		{"the later strict group moves to a free node",
 			newCluster(2).group("b", "n1", strict).group("a", "n1", strict).generation("a", 9),
-			"a>n2 n1: it holds b, which must be kept apart; best priority is 100"},
+			"a>n2 n1 holds b, which must be kept apart"},
 		{"the group with fewer candidates chooses first",
 			newCluster(2).group("a", "", strict, onlyOn("n1", "n2")).group("b", "", strict, onlyOn("n1")),
-			"a>n2 new group; best priority is 100\nb>n1 new group; best priority is 100"},
+			"a>n2 the group is new\nb>n1 the group is new"},
 		{"different sets are independent",
 			newCluster(1).group("a", "n1", strict).group("b", "", strict, func(g *state.Group) { g.Apart.Set = "t" }),
-			"b>n1 new group; best priority is 100"},
+			"b>n1 the group is new"},
 		{"apart combines with together",
 			newCluster(2).group("a", "n1", together("x")).group("b", "n1", together("x"), apart()).
 				group("c", "", apart(110, 100)),
-			"c>n2 new group; best priority is 100"},
+			"c>n2 the group is new"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if diff := cmp.Diff(tt.want, show(Decide(tt.in.State, tt.in.health, 0, nil))); diff != "" {
@@ -135,7 +135,7 @@ func TestSelection(t *testing.T) {
 func TestGroupLeavesNodeWithoutLabel(t *testing.T) {
 	c := newCluster(2).group("web", "n1", func(g *state.Group) { g.Selector = map[string]string{"rack": "a"} })
 	c.Nodes["n2"].Labels = map[string]string{"rack": "a"}
-	const want = `web>n2 n1: its label rack is "", but the group selects rack: a; best priority is 100`
+	const want = `web>n2 n1's label rack is "", but the group selects rack: a`
 	if got := show(Decide(c.State, c.health, 0, nil)); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -157,9 +157,9 @@ func TestBalance(t *testing.T) {
 	}
 	c := returned(balanced)
 	plan := Decide(c.State, c.health, 0, nil)
-	const want = "g0>n3 balance: n1 held 5 groups, the new holder 0\n" +
-		"g1>n3 balance: n2 held 4 groups, the new holder 1\n" +
-		"g2>n3 balance: n1 held 4 groups, the new holder 2"
+	const want = "g0>n3 the balance was uneven, with 5 groups on n1 and 0 on the new holder\n" +
+		"g1>n3 the balance was uneven, with 4 groups on n2 and 1 on the new holder\n" +
+		"g2>n3 the balance was uneven, with 4 groups on n1 and 2 on the new holder"
 	if diff := cmp.Diff(want, show(plan)); diff != "" {
 		t.Errorf("a node came back (-want +got):\n%s", diff)
 	}

@@ -27,8 +27,8 @@ func TestSimulateWaitsForDelays(t *testing.T) {
 		group("a", "n1", priorities(90, 110), preemptDelay(10*time.Second)).
 		group("b", "n1", priorities(90, 110)).
 		group("c", "n2", priorities(90, 110), preemptDelay(time.Minute))
-	const want = "a n1>n2 after 10s: preempt: priority 110 is higher than 90 on n1\n" +
-		"b n1>n2 after 0s: preempt: priority 110 is higher than 90 on n1"
+	const want = "a n1>n2 after 10s: priority 110 preempts priority 90 on n1\n" +
+		"b n1>n2 after 0s: priority 110 preempts priority 90 on n1"
 	if diff := cmp.Diff(want, outcomes(simulate(t, c))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -37,7 +37,7 @@ func TestSimulateWaitsForDelays(t *testing.T) {
 // A group that ends up where it started is not reported.
 func TestSimulateReportsNetMoves(t *testing.T) {
 	c := newCluster(2).group("a", "n1", together("s", 110, 90)).group("b", "n2", together("s", 110, 90))
-	const want = "b n2>n1 after 0s: set s was split across several nodes; best priority is 110"
+	const want = "b n2>n1 after 0s: set s was split across several nodes"
 	if diff := cmp.Diff(want, outcomes(simulate(t, c))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

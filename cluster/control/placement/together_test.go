@@ -35,35 +35,35 @@ func TestTogether(t *testing.T) {
 	}{
 		{"new groups go to one node",
 			newCluster(3).group("a", "", together("s", 110, 90, 100)).group("b", "", together("s", 100, 100, 100)),
-			"a>n1 new group; best priority is 100\nb>n1 new group; best priority is 100"},
+			"a>n1 the group is new\nb>n1 the group is new"},
 		{"the lowest priority in the set counts",
 			newCluster(2).group("a", "", together("s", 200, 100)).group("b", "", together("s", 50, 90)),
-			"a>n2 new group; best priority is 90\nb>n2 new group; best priority is 90"},
+			"a>n2 the group is new\nb>n2 the group is new"},
 		{"a placed set stays", newCluster(3).group("a", "n2", together("s")).group("b", "n2", together("s")), ""},
 		{"one ineligible group moves the whole set",
 			newCluster(2).group("a", "n1", together("s", 110, 90)).group("b", "n1", together("s", 110, 90)).
 				withHealth("n1", unable("b")),
-			"a>n2 n1: b (same together set): its interface eth1 is down; best priority is 90\n" +
-				"b>n2 n1: b (same together set): its interface eth1 is down; best priority is 90"},
+			"a>n2 n1's interface eth1 is down (for b in the same `together` set)\n" +
+				"b>n2 n1's interface eth1 is down (for b in the same `together` set)"},
 		{"no node can hold the whole set",
 			newCluster(1).group("a", "n1", together("s")).group("b", "n1", together("s")).withHealth("n1", unable("b")),
-			"a> n1: b (same together set): its interface eth1 is down; no other node is eligible\n" +
-				"b> n1: b (same together set): its interface eth1 is down; no other node is eligible"},
+			"a> n1's interface eth1 is down (for b in the same `together` set), and no other node is eligible\n" +
+				"b> n1's interface eth1 is down (for b in the same `together` set), and no other node is eligible"},
 		{"a better node takes the whole set",
 			newCluster(2).group("a", "n1", together("s", 90, 110)).group("b", "n1", together("s", 100, 120)),
-			"a>n2 preempt: priority 110 is higher than 90 on n1\nb>n2 preempt: priority 110 is higher than 90 on n1"},
+			"a>n2 priority 110 preempts priority 90 on n1\nb>n2 priority 110 preempts priority 90 on n1"},
 		{"one group without preempt keeps the set in place",
 			newCluster(2).group("a", "n1", together("s", 90, 110)).group("b", "n1", together("s", 90, 110), noPreempt),
 			""},
 		{"a split set is reunited",
 			newCluster(2).group("a", "n1", together("s", 90, 110)).group("b", "n2", together("s", 90, 110)),
-			"a>n2 set s was split across several nodes; best priority is 110"},
+			"a>n2 set s was split across several nodes"},
 		{"a new group joins the set",
 			newCluster(2).group("a", "n1", together("s", 110, 90)).group("b", "", together("s", 110, 90)),
-			"b>n1 together: n1 holds the rest of the set"},
+			"b>n1 n1 holds the rest of the `together` set"},
 		{"a set with a new group can be preempted",
 			newCluster(2).group("a", "n1", together("s", 90, 110)).group("b", "", together("s", 90, 110)),
-			"a>n2 preempt: priority 110 is higher than 90 on n1\nb>n2 preempt: priority 110 is higher than 90 on n1"},
+			"a>n2 priority 110 preempts priority 90 on n1\nb>n2 priority 110 preempts priority 90 on n1"},
 		{"a new group waits for the holder's report",
 			newCluster(2).group("a", "n1", together("s")).group("b", "", together("s")).withHealth("n1", unknown("b")),
 			""},
@@ -75,8 +75,8 @@ func TestTogether(t *testing.T) {
 		{"a failing check moves the whole set",
 			newCluster(2).group("web", "n1", together("s", 110, 100)).group("db", "n1", together("s", 110, 100)).
 				withHealth("n1", adjusted(-20)),
-			"db>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)\n" +
-				"web>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)"},
+			"db>n2 priority 100 preempts priority 90 on n1 (haproxy fails: -20)\n" +
+				"web>n2 priority 100 preempts priority 90 on n1 (haproxy fails: -20)"},
 		{"different sets are independent",
 			newCluster(2).group("a", "n1", together("s")).group("b", "n2", together("t")).group("c", "n2"), ""},
 	} {

@@ -69,7 +69,14 @@ func (o observation) isChallenged(a state.Address) bool { return o.challenged[a.
 // mustYield reports whether the node should give a group to any successor that claims it, without waiting for the leader.
 // A successor claims a group only while it is fit for it.
 func (o observation) mustYield(g *state.Group) bool {
-	return o.fitness.Ineligible[g.Name] != "" && o.view.Paused == nil && o.fallback == nil
+	return o.failsClients(g) && o.view.Paused == nil && o.fallback == nil
+}
+
+// failsClients reports whether a group's clients would not be served on this node.
+func (o observation) failsClients(g *state.Group) bool {
+	// A node that refuses a group may still take it if no other node holds it.
+	_, isGranted := o.granted[g.Addresses[0].Prefix.Addr()]
+	return o.fitness.Ineligible[g.Name] != "" || (o.fitness.Refused[g.Name] != "" && isGranted)
 }
 
 // plan is what the node should do next.

@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -143,6 +144,7 @@ type Reconciler struct {
 
 	takeovers *takeoverTracker
 	scripts   *scriptRuns
+	services  *serviceFailures
 	stopping  atomic.Bool
 
 	mu         sync.Mutex
@@ -163,6 +165,7 @@ func NewReconciler(opts Options) *Reconciler {
 		handovers:   newHandovers(),
 		takeovers:   newTakeoverTracker(),
 		scripts:     newScriptRuns(opts.Scripts, opts.Clock, wake),
+		services:    newServiceFailures(),
 		refusals:    newBackoffs(maxRefusalBackoff),
 		movedLinks:  map[string]bool{},
 	}
@@ -296,6 +299,9 @@ func (r *Reconciler) step() stepResult {
 
 	o := r.observe(cluster)
 	o.withheld = withheld
+	if r.services.update(cluster, r.Active().Groups) {
+		r.opts.StatusChanged.Notify()
+	}
 	p := r.planner.plan(o)
 	owned := r.opts.Routers.Sync(cluster, p.allocation, o.fallback)
 	actions := r.handovers.step(handoverInput{
@@ -395,7 +401,7 @@ func (r *Reconciler) execute(o observation, p plan, actions handoverActions) lea
 		r.scripts.startPrepare(g, token)
 	}
 	for _, g := range actions.release {
-		r.scripts.startRelease(g, o.fitness.Ineligible[g.Name] != "")
+		r.scripts.startRelease(g, o.failsClients(g))
 	}
 	return update
 }
@@ -482,7 +488,7 @@ func whyYielded(cluster health.Cluster, group string) state.Reason {
 	view := cluster.State
 	holder := view.Assignments[group].Holder
 	fitness := cluster.Report(holder).HealthFor(view, map[string]*state.Group{group: view.Groups[group]})
-	why := fitness.Ineligible[group]
+	why := cmp.Or(fitness.Ineligible[group], fitness.Refused[group])
 	switch {
 	case why == "":
 		return state.Reason{}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"vipd/cluster/condition"
+	"vipd/cluster/control/health"
 	"vipd/cluster/core/state"
 	"vipd/vip"
 	"vipd/vrrp"
@@ -21,10 +22,14 @@ type Status struct {
 
 	// Ineligible explains, by group, why this node must not be assigned it.
 	Ineligible map[string]string
-	// Refused explains, by group, which address the kernel has recently refused.
+	// Refused explains, by group, why any other node should take it: the kernel has recently refused an address, or
+	// the service has failed.
 	Refused map[string]string
 	// Avoided explains, by group, why this node should be the last choice for it.
 	Avoided map[string]string
+
+	// ServiceFailures has the groups whose service did not work on this node.
+	ServiceFailures map[string]health.ServiceFailure
 
 	// Networks has the subnets of the host's own addresses, by interface that some group uses.
 	Networks map[string][]netip.Prefix
@@ -44,6 +49,7 @@ func (r *Reconciler) Status() Status {
 	r.mu.Unlock()
 
 	node := r.opts.Self.Node
+	r.services.addTo(&s, r.opts.Clock.Now())
 	r.scripts.addTo(&s, node)
 	s.Conditions = append(r.conflicts(), s.Conditions...)
 	var foreign []ForeignAddress

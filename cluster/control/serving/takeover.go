@@ -53,7 +53,8 @@ type takeoverInput struct {
 // node had a quorum either, or it would have taken the group.
 func (in takeoverInput) outageOf(group string) lease.QuorumLoss {
 	recent := in.quorumLoss.EndedWithin(in.now, 2*in.view.Profile.Lease+recoveryTime)
-	if recent && !in.heldElsewhere(group, in.quorumLoss.Until) {
+	// Two leases after the loss began, any node that still held the group had a quorum.
+	if recent && !in.heldElsewhere(group, min(in.quorumLoss.Until, in.quorumLoss.Since.Add(2*in.view.Profile.Lease))) {
 		return in.quorumLoss
 	}
 	return lease.QuorumLoss{}

@@ -1,6 +1,9 @@
 package state
 
 import (
+	"net"
+	"net/netip"
+	"net/url"
 	"reflect"
 	"time"
 )
@@ -12,6 +15,7 @@ type Check struct {
 	Script    *ScriptCheck  `json:"script,omitempty"`
 	TCP       string        `json:"tcp,omitempty"` // host:port that must accept a connection
 	HTTP      *HTTPCheck    `json:"http,omitempty"`
+	DNS       *DNSCheck     `json:"dns,omitempty"`
 	Process   *ProcessCheck `json:"process,omitempty"`
 	File      string        `json:"file,omitempty"`      // file with a number; number × weight is added to the priority
 	Interface string        `json:"interface,omitempty"` // interface that must be up and have a carrier
@@ -22,9 +26,12 @@ type Check struct {
 
 	Interval time.Duration `json:"interval"`
 	Timeout  time.Duration `json:"timeout"`
-	Rise     int           `json:"rise"`   // consecutive successes before the check counts as recovered
-	Fall     int           `json:"fall"`   // consecutive failures before the check counts as failing
-	Weight   int           `json:"weight"` // default for CheckUse.Weight
+	// StartPeriod is how long a check with AboutService may fail after the node has begun to serve the group, unless it
+	// has passed in the meantime.
+	StartPeriod time.Duration `json:"start_period,omitempty"`
+	Rise        int           `json:"rise"`   // consecutive successes before the check counts as recovered
+	Fall        int           `json:"fall"`   // consecutive failures before the check counts as failing
+	Weight      int           `json:"weight"` // default for CheckUse.Weight
 	// InitFail makes the check start out as failing. Otherwise its result is unknown until the first run, and the node
 	// cannot acquire the groups that depend on it.
 	InitFail bool `json:"init_fail,omitempty"`
@@ -37,12 +44,33 @@ func (c *Check) Same(other *Check) bool {
 	return reflect.DeepEqual(c.withoutScoring(), other.withoutScoring())
 }
 
+// Target returns the IP address to which the check connects. It returns false if the check names none.
+func (c *Check) Target() (netip.Addr, bool) {
+	var host string
+	switch {
+	case c.TCP != "":
+		host, _, _ = net.SplitHostPort(c.TCP)
+	case c.DNS != nil:
+		host, _, _ = net.SplitHostPort(c.DNS.HostPort())
+	case c.Ping != nil:
+		host = c.Ping.Address
+	case c.HTTP != nil:
+		if u, err := url.Parse(c.HTTP.URL); err == nil {
+			host = u.Hostname()
+		}
+	}
+	ip, err := netip.ParseAddr(host)
+	return ip.WithZone(""), err == nil
+}
+
 // withoutScoring returns a copy of c without the fields that only affect how a result is interpreted.
 func (c *Check) withoutScoring() Check {
 	test := *c
 	test.Weight = 0
 	test.Reverse = false
-	test.About = ""
+	if test.About != AboutService {
+		test.About = ""
+	}
 	return test
 }
 
@@ -58,6 +86,8 @@ const (
 	// AboutOutside means that a shared resource, such as the gateway, is unreachable. The failure counts against the
 	// node only if the check succeeds on another node.
 	AboutOutside About = "outside"
+	// AboutService means that the service behind a group's addresses does not work. The check counts only on the holder.
+	AboutService About = "service"
 )
 
 // ScriptCheck is a program with its arguments. Exit status 0 means success.
@@ -74,6 +104,21 @@ type HTTPCheck struct {
 	Follow   bool   `json:"follow,omitempty"`   // follow redirects
 	// Certificate is the path, on each node, of a file with a client certificate and its key. It is optional.
 	Certificate string `json:"certificate,omitempty"`
+}
+
+// DNSCheck requires a name server to return at least one record for a query.
+type DNSCheck struct {
+	Name   string `json:"name" yaml:",alone"`
+	Server string `json:"server"` // an IP address, with or without a port
+	Type   string `json:"type"`   // the type of the record, such as "A"
+}
+
+// HostPort returns the server's address with its port, which is 53 by default.
+func (c DNSCheck) HostPort() string {
+	if _, err := netip.ParseAddr(c.Server); err == nil {
+		return net.JoinHostPort(c.Server, "53")
+	}
+	return c.Server
 }
 
 // ProcessCheck requires a number of processes with a given name to be running.

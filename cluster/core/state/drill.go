@@ -76,8 +76,8 @@ func (c *change) attributeToDrill(reporter string, why Reason) Reason {
 	switch {
 	case why.Cause == NodeFailed && c.Drill.Rehearses(why.Node):
 		return Reason{Cause: ByDrill, Node: why.Node}
-	case (why.Cause == QuorumLost || why.Cause == NodePartitioned) && c.Drill.Rehearses(reporter):
-		return Reason{Cause: ByDrill, Node: reporter}
+	case why.Cause == QuorumLost && c.Drill != nil, why.Cause == NodePartitioned && c.Drill.Rehearses(reporter):
+		return Reason{Cause: ByDrill, Node: c.Drill.Node}
 	}
 	return why
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -102,16 +103,14 @@ func (r Reason) withCause(explanation Reason) Reason {
 	return r
 }
 
-// String returns the message for the operator.
+// String returns the message for the operator: one clause that can follow "because".
 func (r Reason) String() string {
 	text := r.describeCause()
 	if r.NoCandidate {
-		text += "; no other node is eligible"
-	} else if r.Priority != 0 && r.OldPriority == 0 {
-		text += fmt.Sprintf("; best priority is %d", r.Priority)
+		text += ", and no other node is eligible"
 	}
 	if r.Paused {
-		text += "; moves are paused"
+		text += ", while moves are paused"
 	}
 	return text
 }
@@ -126,7 +125,7 @@ func (r Reason) describeCause() string {
 	}
 	switch r.Cause {
 	case NewGroup:
-		return "new group"
+		return "the group is new"
 	case NodeFailed:
 		return r.Node + " stopped responding"
 	case HostRebooted:
@@ -148,24 +147,38 @@ func (r Reason) describeCause() string {
 	case SetSplit:
 		return "set " + r.Detail + " was split across several nodes"
 	case ByOperator:
-		return "moved by an operator"
+		return "an operator moved it"
 	case ByDrill:
-		return "drill: " + r.Node + " stopped renewing its lease"
+		return r.Node + " stopped renewing its lease for a drill"
 	case ForPriority:
-		return fmt.Sprintf("preempt: priority %d is higher than %d on %s%s", r.Priority, r.OldPriority, r.Node, detail)
+		return fmt.Sprintf("priority %d preempts priority %d on %s%s", r.Priority, r.OldPriority, r.Node, detail)
 	case ForBalance:
-		return fmt.Sprintf("balance: %s held %d groups, the new holder %d", r.Node, r.OldPriority, r.Priority)
+		return fmt.Sprintf("the balance was uneven, with %d groups on %s and %d on the new holder", r.OldPriority, r.Node, r.Priority)
 	case ForApart:
-		return "apart: " + r.Node + " held other groups of the same set"
+		return r.Node + " held other groups of the same `apart` set"
 	case ForTogether:
-		return "together: " + r.Node + " holds the rest of the set"
+		return r.Node + " holds the rest of the `together` set"
 	case NodeReturned:
 		return r.Node + " is back"
 	}
-	if r.Node == "" {
-		return r.Detail
+	return Naming(r.Node, r.Detail)
+}
+
+// Naming returns a clause in which a node describes itself, such as "it is drained", with the node's name in it.
+func Naming(node, clause string) string {
+	if node == "" {
+		return clause
 	}
-	return r.Node + ": " + r.Detail
+	if rest, found := strings.CutPrefix(clause, "it "); found {
+		return node + " " + rest
+	}
+	if rest, found := strings.CutPrefix(clause, "its "); found {
+		return node + "'s " + rest
+	}
+	if statement, detail, found := strings.Cut(clause, " ("); found {
+		return statement + " on " + node + " (" + detail
+	}
+	return clause + " on " + node
 }
 
 // Remedy returns advice on preventing a recurrence. It returns "" if there is none beyond the message itself.

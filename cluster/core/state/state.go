@@ -175,6 +175,28 @@ func (s *State) LooksForRole(check string) bool {
 	return s.Checks[check] != nil && s.Checks[check].About == AboutRole
 }
 
+// TestsService reports whether a check has AboutService, so that it counts only on the holder.
+func (s *State) TestsService(check string) bool {
+	return s.Checks[check] != nil && s.Checks[check].About == AboutService
+}
+
+// ServiceChecks returns the names of a group's checks with AboutService.
+func (s *State) ServiceChecks(g *Group) (names []string) {
+	for _, use := range g.Checks {
+		if s.TestsService(use.Name) {
+			names = append(names, use.Name)
+		}
+	}
+	return names
+}
+
+// RunsAsClient reports whether the other hosts run a service check of a group too, because it connects to one of the
+// group's addresses.
+func (s *State) RunsAsClient(g *Group, check string) bool {
+	ip, connects := s.Checks[check].Target()
+	return connects && slices.Contains(g.IPs(), ip)
+}
+
 // UsedOn reports whether a node has to run a check, which is the case if it may hold a group that depends on the check.
 func (s *State) UsedOn(node, check string) bool {
 	n := s.Nodes[node]

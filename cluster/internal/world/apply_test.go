@@ -46,7 +46,7 @@ func TestApplyRefusesWhatNoHostCanServe(t *testing.T) {
 		{
 			name:   "a check that fails everywhere",
 			change: func(g *state.Group) { g.Checks = []state.CheckUse{{Name: "uplink"}} },
-			want:   "check uplink fails: it has no interface eth9",
+			want:   "check uplink fails (it has no interface eth9)",
 		},
 		{
 			name:   "only unknown nodes",

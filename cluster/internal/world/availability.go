@@ -288,6 +288,9 @@ func (w *World) mustKeep(holder *Host, g *groupHistory, at time.Time) bool {
 	}
 	ineligibleAt := latest(w.ineligibleAt(holder, g), w.eligibleAt(holder, g))
 	lastReason := latest(g.reassignedAt, ineligibleAt, holder.faults.behindAt, w.leaseExcuse(holder, 0).until)
+	for _, other := range w.Hosts(holder) {
+		lastReason = latest(lastReason, w.restartHoldExcuse(other, g).until)
+	}
 	return at.After(lastReason.Add(w.failoverTime()))
 }
 

@@ -38,7 +38,7 @@ type conditionKey struct {
 // explains. The latter includes every condition that has outlasted its cause.
 func (s *situation) compareConditions(status api.Status) {
 	verdicts := s.verdictsFor(status)
-	for _, c := range status.Conditions {
+	for _, c := range status.Conditions.Unfolded() {
 		key := conditionKey{c.Code, c.Subject}
 		if verdicts[key] == forbidden {
 			s.Fail("%s says %q (%s), which no fault explains", status.Node, c.Message(), c.Code)
@@ -70,6 +70,7 @@ func (s *situation) verdictsFor(status api.Status) map[conditionKey]verdict {
 		}
 	}
 	verdicts[conditionKey{condition.NoQuorum, observer.Name}] = judged(!s.reachesQuorum(observer), false)
+	verdicts[conditionKey{condition.NoLeader, ""}] = judged(false, status.Leader == "")
 	verdicts[conditionKey{condition.Paused, ""}] = judged(observer.memberStatus().view.Paused != nil, false)
 	return verdicts
 }

@@ -1,12 +1,14 @@
 package world
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status/overview"
+	"vipd/cluster/wiring"
 )
 
 const (
@@ -26,6 +28,34 @@ type trueOutage struct {
 	unheld time.Duration
 	// unreachable is the time in which the holder's switch port dropped the address while another host could probe it.
 	unreachable time.Duration
+	// withoutService is the time in which clients reached a holder whose service was down.
+	withoutService time.Duration
+	recording      recording
+}
+
+// recording follows the daemon that has ended an outage, until it must have written that outage to the log.
+type recording struct {
+	host   *Host
+	member *wiring.Member
+	// couldCommitFor is how long that daemon has had a working disk and a leader since.
+	couldCommitFor time.Duration
+	// isLost is set if the daemon stopped too early. The history documents that limit.
+	isLost bool
+}
+
+func (r *recording) follow(w *World) {
+	hasLeader := w.Leader() != nil
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if r.host == nil || r.couldCommitFor > placementTime {
+		return
+	}
+	status := r.host.memberStatus()
+	r.member = cmp.Or(r.member, status.member)
+	r.isLost = r.isLost || status.member != r.member
+	if hasLeader && !status.diskFailed {
+		r.couldCommitFor += clientInterval
+	}
 }
 
 // watchGroup records the outages of a group until the returned function is called.
@@ -47,9 +77,15 @@ func (s *situation) watchGroup(group string) (stop func() []trueOutage) {
 			if truth.holder != "" {
 				heldAt = time.Now()
 			}
-			isUp := truth.reachable() && !truth.severed
+			isUp := truth.served() && !truth.severed
 			if wasUp && !isUp {
 				outages = append(outages, trueOutage{from: time.Now().Add(-clientInterval)})
+			}
+			if !wasUp && truth.holder != "" {
+				outages[len(outages)-1].recording = recording{host: s.Host(truth.holder)}
+			}
+			for i := range outages {
+				outages[i].recording.follow(s.World)
 			}
 			wasUp = isUp
 			if isUp {
@@ -60,6 +96,9 @@ func (s *situation) watchGroup(group string) (stop func() []trueOutage) {
 			outage.unheld = max(outage.unheld, time.Since(heldAt))
 			if !truth.reachable() && truth.probed {
 				outage.unreachable += clientInterval
+			}
+			if truth.reachable() && truth.serviceOff {
+				outage.withoutService += clientInterval
 			}
 		}
 	})
@@ -93,6 +132,9 @@ func (s *situation) compareDowntime(at *Host, group string, since time.Time, act
 		if outage.unreachable > undetectedTime {
 			atLeast += outage.unreachable - undetectedTime
 		}
+		if outage.withoutService > checkFailoverTime { // A shorter failure can fall between two runs of the check.
+			atLeast += outage.withoutService - 2*clientInterval
+		}
 		var total time.Duration
 		unknown := false
 		for _, e := range recorded {
@@ -101,7 +143,7 @@ func (s *situation) compareDowntime(at *Host, group string, since time.Time, act
 				unknown = unknown || e.Duration == 0
 			}
 		}
-		if total < atLeast && !unknown {
+		if total < atLeast && !unknown && !outage.recording.isLost {
 			s.Fail("%s was down for at least %v between %s and %s, but the history has only %v",
 				group, atLeast, outage.from.Format("04:05.000"), outage.to.Format("04:05.000"), total)
 		}

@@ -10,6 +10,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
 	"vipd/e2e/need"
 )
 
@@ -73,7 +74,11 @@ func checkDrill(w *World, operator *Host) {
 		w.Fail("g1 went from %s to %s, but the result is %+v", holder.Name, now.Name, result)
 	}
 	seen := outages[0].to.Sub(outages[0].from)
-	if failover.Downtime < seen-2*time.Millisecond || failover.Downtime > seen+30*time.Millisecond {
+	resolution := 30 * time.Millisecond
+	if role(operator, w.Holder("g1")) == "learner" {
+		resolution += loop.Tick // A learner receives no renewals, so it counts from the old holder's last report.
+	}
+	if failover.Downtime < seen-2*time.Millisecond || failover.Downtime > seen+resolution {
 		w.Fail("the client saw %v of downtime, but the drill reports %v", seen, failover.Downtime)
 	}
 

@@ -98,7 +98,7 @@ func hasLease(h *Host) bool {
 // warns reports whether the status on a host has a condition with the given code whose message contains text.
 func warns(at *Host, code condition.Code, text string) bool {
 	status, err := call(at, api.StatusRequest{})
-	return err == nil && slices.ContainsFunc(status.Conditions.WithCode(code), func(c condition.Condition) bool {
+	return err == nil && slices.ContainsFunc(status.Conditions.Unfolded().WithCode(code), func(c condition.Condition) bool {
 		return strings.Contains(c.Message(), text)
 	})
 }

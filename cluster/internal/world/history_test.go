@@ -31,9 +31,9 @@ func TestHistoryMatchesReality(t *testing.T) {
 	need.Time(t)
 	// These are the resolutions of the history's sources, and so how much it may overstate the downtime.
 	const (
-		lease     = failover               // the holder may have failed at any time since its last renewal
-		diskWrite = 4 * time.Second        // after a power loss, only the disk knows when the host last had a lease
-		renewal   = 200 * time.Millisecond // a successor knows when the holder last renewed
+		lease   = failover               // the holder may have failed at any time since its last renewal
+		unknown = -1                     // no process has seen the outage begin
+		renewal = 200 * time.Millisecond // a successor knows when the holder last renewed
 	)
 	type event func(w *World, holder *Host, others []*Host)
 	type fault func(*World, *Host) (repair func())
@@ -72,7 +72,7 @@ func TestHistoryMatchesReality(t *testing.T) {
 		"the others are partitioned": {state.QuorumLost, lease, onOthers((*World).Isolate)},
 		"the others lose power":      {state.QuorumLost, lease, onOthers(powerOff)},
 		"the switch fails":           {state.QuorumLost, lease, onAll((*World).Isolate)},
-		"all hosts lose power":       {state.QuorumLost, diskWrite, onAll(powerOff)},
+		"all hosts lose power":       {state.QuorumLost, unknown, onAll(powerOff)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
@@ -84,11 +84,15 @@ func TestHistoryMatchesReality(t *testing.T) {
 				w.Rejoined()
 				w.Sleep(3 * time.Second)
 				observed := endRecording()
-				history, reason := leader.history("g1", began.Add(-diskWrite))
+				history, reason := leader.history("g1", began.Add(-time.Second))
 				if reason.Cause != tt.cause {
 					w.Fail("the history says %q, which is %s; want %s", reason, reason.Cause, tt.cause)
 				}
-				w.compareOutages(history.Outages, observed, tt.tolerance)
+				if tt.tolerance != unknown {
+					w.compareOutages(history.Outages, observed, tt.tolerance)
+				} else if len(history.Outages) != 1 || !history.Outages[0].StartUnknown {
+					w.Fail("the history has the outages %+v, want one of unknown length", history.Outages)
+				}
 			})
 		})
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -24,23 +23,9 @@ func TestStatusMatchesReality(t *testing.T) { playSituations(t, seedsFrom(1, 12)
 
 func TestLongStatusMatchesReality(t *testing.T) { playSituations(t, seedsFrom(13, 300)) }
 
-// knownFailures are the situations in which the status or the history is known to be wrong.
-var knownFailures = map[string][]uint64{
-	"the history misses an outage that no leader could record":      {10, 74, 178, 208, 226, 280, 298},
-	"the history overstates an outage soon after probing has begun": {39, 49, 64, 99, 143, 163, 296},
-	"a node that cannot follow the log misjudges another node":      {65, 219, 268},
-	"the fault tolerance counts a voter that is cut off":            {165},
-}
-
-func isKnownFailure(seed uint64) bool {
-	return slices.Contains(slices.Concat(slices.Collect(maps.Values(knownFailures))...), seed)
-}
-
 func seedsFrom(first, count uint64) (seeds []uint64) {
 	for i := range count {
-		if !isKnownFailure(first + i) {
-			seeds = append(seeds, first+i)
-		}
+		seeds = append(seeds, first+i)
 	}
 	return seeds
 }
@@ -90,7 +75,7 @@ func (s *situation) run() {
 		s.Fail("apply: %v", err)
 	}
 	s.Within(status.DetectionTime, "the cluster is healthy", func() bool { return s.statusAt(s.hosts[0]).Health == api.OK })
-	s.Sleep(downtimeSlack)
+	s.Sleep(2 * downtimeSlack) // An outage right after the first probes also counts the time before them.
 	began := time.Now()
 	stopWatching := s.watchGroup("g1")
 

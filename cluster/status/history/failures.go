@@ -38,7 +38,8 @@ func failuresOf(
 	unknown = map[string]bool{}
 	for name := range view.Checks {
 		switch status := report.Checks[name]; {
-		case !view.UsedOn(node, name) || view.LooksForRole(name):
+		case !view.UsedOn(node, name) || view.TestsService(name): // A failed service is a failure of its group.
+		case status.State == check.Failing && status.LacksRole(view.Checks[name]):
 		case status.State == check.Failing:
 			failing["check "+name] = strings.ToValidUTF8(status.Text, "?")
 		case status.State != check.OK:
@@ -81,6 +82,9 @@ func (f failures) addGroups(view *state.State, node string, report health.Report
 		}
 	}
 	for group, failure := range report.AttachFailed {
+		f.add("group "+group, failure.Why)
+	}
+	for group, failure := range report.ServiceFailures {
 		f.add("group "+group, failure.Why)
 	}
 	f.addAll("group", report.GroupProblems)

@@ -1,29 +1,27 @@
 // Package history writes into the Raft log what only this node knows about the past. No failover waits for it.
 //
 // The [Recorder] adds events to the cluster's history: how long a group was down, what fails on this host, and commands
-// that concerned this node alone. The [Observer] measures the downtime, with the help of the [HolderProbe]. The
+// that concerned this node alone. [Outages] measures the downtime from the snapshots of package status. The
 // [Explainer] says why this node has lost groups, and the [ScriptLog] remembers which hooks have run during a drill.
 package history
 
 import (
 	"context"
 	"log/slog"
-	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/control/probe"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/status"
 )
 
 // Lease is the part of [lease.Manager] that this package reads.
 type Lease interface {
 	Status() lease.Status
 	Changes() *loop.Topic
-	SinceLastRenewal(node string) time.Duration
 }
 
 // Options configure a [History].
@@ -35,50 +33,42 @@ type Options struct {
 	Clock    platform.Clock
 	Log      *slog.Logger
 	Health   *health.Store
-	Resolver probe.Resolver
-	// OutagesChanged is notified when the result of [Observer.Outages] changes.
-	OutagesChanged *loop.Topic
+	// Snapshot returns the input of a snapshot.
+	Snapshot func() status.Input
+	// ActiveChanged is notified when the groups that this node serves have changed.
+	ActiveChanged *loop.Topic
 }
 
 // History combines the components of this package. It implements [control.Observer].
 type History struct {
-	*Observer
 	*Recorder
 	*ScriptLog
 
-	holderProbe *HolderProbe
-	explainer   *consensus.Syncer
+	outages   *Outages
+	explainer *consensus.Syncer
 }
 
 // New returns a History that records nothing before Run.
 func New(o Options) *History {
 	node := o.Self.Node
-	observer := NewObserver(ObserverOptions{
-		Node: node, Clock: o.Clock, Replica: o.Replica, OnChange: o.OutagesChanged.NotifyLater,
+	outages := NewOutages(OutagesOptions{
+		Node: node, Clock: o.Clock, Snapshot: o.Snapshot,
+		Triggers: []*loop.Topic{o.Health.Changed.Later(), o.ActiveChanged.Later()},
 	})
 	explainer := &Explainer{
 		Self: o.Self, Health: o.Health, LastLoss: func() lease.QuorumLoss { return o.Lease.Status().LastLoss },
 	}
 	return &History{
-		Observer: observer,
 		Recorder: NewRecorder(RecorderOptions{
 			Node:     node,
 			Log:      o.Log,
 			Replica:  o.Replica,
 			Proposer: o.Proposer,
 			Health:   o.Health,
-			Observer: observer,
+			Outages:  outages,
 		}),
 		ScriptLog: NewScriptLog(node, o.Replica.View),
-		holderProbe: NewHolderProbe(HolderProbeOptions{
-			Node:             node,
-			Clock:            o.Clock,
-			Replica:          o.Replica,
-			Health:           o.Health,
-			Resolver:         o.Resolver,
-			Observer:         observer,
-			SinceLastRenewal: o.Lease.SinceLastRenewal,
-		}),
+		outages:   outages,
 		explainer: consensus.NewSyncer(consensus.SyncerOptions{
 			Node:     node,
 			Log:      o.Log,
@@ -92,5 +82,5 @@ func New(o Options) *History {
 
 // Run records events until ctx ends.
 func (h *History) Run(ctx context.Context) error {
-	return loop.RunAll(ctx, h.Recorder.Run, h.holderProbe.Run, h.explainer.Run)
+	return loop.RunAll(ctx, h.Recorder.Run, h.outages.Run, h.explainer.Run)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -18,9 +19,9 @@ import (
 
 // The history must not keep Raft busy, least of all during a failover.
 const (
-	// batchDelay lets related events share a command, and lets the peers report their measurements of an outage.
+	// batchDelay lets related events share a command, and lets the previous holder report why it has lost a group.
 	batchDelay = 250 * time.Millisecond
-	// maxMeasureDelay is how long a takeover waits for the report that ends its outage, which a busy host sends late.
+	// maxMeasureDelay is how long a takeover waits for the snapshot that ends its outage.
 	maxMeasureDelay = time.Second
 	// minInterval is the minimum time between two commands of a node.
 	minInterval = time.Second
@@ -33,7 +34,7 @@ type RecorderOptions struct {
 	Replica  consensus.Replica
 	Proposer consensus.Proposer
 	Health   *health.Store
-	Observer *Observer
+	Outages  *Outages
 }
 
 // Recorder batches this node's events and proposes them. Each batch has a sequence number and is retried until it is in
@@ -50,7 +51,7 @@ type Recorder struct {
 	proposedAt promise.Instant
 
 	mu        sync.Mutex
-	takeovers []serving.Takeover // not yet measured
+	takeovers map[string]serving.Takeover // not yet measured, by group
 	commands  []state.LocalCommand
 }
 
@@ -58,8 +59,8 @@ type Recorder struct {
 func NewRecorder(opts RecorderOptions) *Recorder {
 	wake := loop.Subscribe(
 		opts.Replica.Commits().Later(), opts.Replica.Elections(),
-		&opts.Health.HealthChanged, &opts.Health.ProbesChanged, &opts.Observer.restored)
-	return &Recorder{opts: opts, wake: wake, damper: eventDamper{}}
+		&opts.Health.HealthChanged, &opts.Health.ProbesChanged, &opts.Outages.ended)
+	return &Recorder{opts: opts, wake: wake, damper: eventDamper{}, takeovers: map[string]serving.Takeover{}}
 }
 
 // Run records events until ctx ends.
@@ -71,7 +72,9 @@ func (r *Recorder) Run(ctx context.Context) error {
 // Takeovers records that this node has begun to serve groups.
 func (r *Recorder) Takeovers(takeovers []serving.Takeover) {
 	r.mu.Lock()
-	r.takeovers = append(r.takeovers, takeovers...)
+	for _, t := range takeovers {
+		r.takeovers[t.Group] = t
+	}
 	r.mu.Unlock()
 	loop.Wake(r.wake)
 }
@@ -115,38 +118,103 @@ func (r *Recorder) step(ctx context.Context) time.Duration {
 	return 0
 }
 
-// measure determines the downtime of each takeover that is batchDelay old. It returns the time until the next one is.
+// measure turns the outages and takeovers that are due into events. It returns when to look again.
 func (r *Recorder) measure(cluster health.Cluster) time.Duration {
 	view := cluster.State
 	now := cluster.Now
-	wallClock := func(at promise.Instant) time.Time { return time.Now().Add(at.Sub(now)) }
-	for _, restored := range r.opts.Observer.takeRestored() {
-		r.active = append(r.active, state.GroupActive{
-			Group:      restored.Group,
-			Generation: restored.Generation,
-			At:         wallClock(restored.At),
-			Downtime:   restored.Downtime,
-			Why:        state.Reason{Cause: state.NodeUnhealthy, Node: r.opts.Node, Detail: "clients could not reach it"},
-		})
-	}
+	due, others := r.opts.Outages.take(func(ended outage, worksHere bool) bool {
+		// A takeover and its downtime are one event, so the outage waits until the log has the takeover.
+		a := view.Assignments[ended.group]
+		awaitsLog := worksHere && a != nil && a.Holder != r.opts.Node
+		return now.Sub(ended.endedAt) >= batchDelay && !awaitsLog
+	})
 
-	reports := sync.OnceValue(cluster.Current)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for len(r.takeovers) > 0 {
-		t := r.takeovers[0]
-		if wait := t.At.Add(batchDelay).Sub(now); wait > 0 {
-			return wait
+	for _, ended := range due {
+		if view.Groups[ended.group] != nil {
+			r.active = append(r.active, r.describe(cluster, ended))
 		}
-		if !r.opts.Observer.hasSeen(t) && now.Sub(t.At) < maxMeasureDelay {
-			return batchDelay
-		}
-		r.takeovers = r.takeovers[1:]
-		active := state.GroupActive{Group: t.Group, Generation: t.Generation, At: wallClock(t.At)}
-		active.Downtime, active.Why = r.downtime(view, reports(), t)
-		r.active = append(r.active, active)
 	}
-	return loop.UntilWoken
+	wait := loop.UntilWoken
+	isOpen := map[string]bool{}
+	for _, ended := range others {
+		isOpen[ended.group] = true
+		if left := ended.endedAt.Add(batchDelay).Sub(now); left > 0 {
+			wait = min(wait, left)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(r.takeovers)) {
+		t := r.takeovers[group]
+		service := r.opts.Outages.serviceOf(group)
+		isStarting := service.IsStarting && service.Holder == r.opts.Node
+		if isOpen[group] || isStarting || now.Sub(t.At) < maxMeasureDelay {
+			wait = min(wait, batchDelay)
+			continue
+		}
+		// The takeover has ended no outage: either there was none, or the clients are still not served.
+		delete(r.takeovers, group)
+		r.active = append(r.active, state.GroupActive{Group: group, Generation: t.Generation, At: wallClock(t.At, now)})
+	}
+	return wait
+}
+
+func wallClock(at, now promise.Instant) time.Time { return time.Now().Add(at.Sub(now)) }
+
+// describe returns the event for an outage that this node has ended, and consumes the takeover that ended it. The
+// caller holds mu.
+func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupActive {
+	view := cluster.State
+	active := state.GroupActive{Group: ended.group}
+	if a := view.Assignments[ended.group]; a.Holder == r.opts.Node {
+		active.Generation = a.Generation
+	}
+	t, isTakeover := r.takeovers[ended.group]
+	if isTakeover && !t.At.After(ended.endedAt) {
+		delete(r.takeovers, ended.group)
+		active.Generation = t.Generation
+		if !ended.heldHere {
+			ended.endedAt = t.At // The snapshot came a moment later.
+		}
+	} else {
+		t = serving.Takeover{}
+	}
+	active.At = wallClock(ended.endedAt, cluster.Now)
+	active.Downtime = downtime(view, ended, t)
+
+	peerLostQuorum := slices.ContainsFunc(slices.Collect(maps.Keys(cluster.Current())), func(node string) bool {
+		return node != r.opts.Node && cluster.Report(node).QuorumLostFor != 0
+	})
+	switch {
+	case t.After.Since != 0 && peerLostQuorum:
+		active.Why = state.Reason{Cause: state.QuorumLost}
+	case t.After.Since != 0:
+		active.Why = t.After.Why
+	case ended.problem != "":
+		active.Why = state.Reason{Cause: state.NodeUnhealthy, Node: r.opts.Node, Detail: ended.problem}
+	case ended.after.holder != "" && ended.after.holder != r.opts.Node:
+		active.Why = state.Reason{Cause: state.NodeFailed, Node: ended.after.holder}
+	}
+	return active
+}
+
+// downtime returns an upper bound on the length of an outage, or zero if none is known. t is the takeover that ended
+// it, or zero.
+func downtime(view *state.State, ended outage, t serving.Takeover) time.Duration {
+	if ended.after.holder == "" {
+		return 0
+	}
+	length := ended.endedAt.Sub(ended.after.until)
+	if !ended.after.isOrderly {
+		return max(length, time.Millisecond)
+	}
+	// Snapshots resolve no less than a renewal interval. The handover itself is exact, unless a release script ran.
+	resolution := view.Profile.Renew
+	handover := t.Gap + ended.endedAt.Sub(t.At)
+	if t.Gap > 0 && view.Groups[ended.group].Release == nil && (handover-length).Abs() <= 2*resolution {
+		return handover
+	}
+	return max(length, resolution)
 }
 
 // compose returns the batch to propose. If there is none, it returns nil and the time until the damper releases an event,

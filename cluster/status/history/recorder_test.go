@@ -13,7 +13,6 @@ import (
 	"vipd/cluster/control/check"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/serving"
-	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
@@ -38,7 +37,7 @@ func newTestRecorder(t *testing.T) *testRecorder {
 		Replica:  r.replica,
 		Proposer: r,
 		Health:   health.NewStore("b", clock, r.replica.View),
-		Observer: NewObserver(ObserverOptions{Node: "b", Clock: clock, Replica: r.replica, OnChange: func() {}}),
+		Outages:  NewOutages(OutagesOptions{Node: "b", Clock: clock}),
 	})
 	r.report(t, health.Report{})
 	return r
@@ -145,98 +144,32 @@ func TestEventsAreBatchedAndRateLimited(t *testing.T) {
 	}
 }
 
-// The downtime is the shortest outage that any node observed. Without an observation it is unknown, never a guess.
+// Only an orderly handover is timed exactly. Without a known success, the downtime is unknown, and never a guess.
 func TestDowntime(t *testing.T) {
 	const ms = time.Millisecond
-	observed := func(length time.Duration) health.Report {
-		return health.Report{Outages: map[string]health.Outage{"web": {EndedBy: "b", Length: length}}}
+	const end = promise.Instant(time.Hour)
+	web := clustertest.Group("web", "10.0.0.1/24")
+	withRelease := clustertest.Group("db", "10.0.0.2/24")
+	withRelease.Release = &state.Hook{Path: "/release", Timeout: time.Second}
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(web, withRelease))
+	ago := func(d time.Duration, isOrderly bool) period {
+		return period{holder: "a", until: end.Add(-d), isOrderly: isOrderly}
 	}
-	lost := lease.QuorumLoss{Since: 1, Until: promise.Instant(10*time.Second + 1)}
 	for name, tt := range map[string]struct {
-		takeover serving.Takeover
-		peer     health.Report
-		want     time.Duration
+		group     string
+		after     period
+		gap, want time.Duration
 	}{
-		"planned move":                    {serving.Takeover{Gap: 3 * ms}, observed(90 * ms), 3 * ms},
-		"unreachable before the move":     {serving.Takeover{Gap: 3 * ms}, observed(4000 * ms), 4000 * ms},
-		"partitioned from the old holder": {serving.Takeover{Gap: 10000 * ms}, observed(900 * ms), 900 * ms},
-		"no quorum":                       {serving.Takeover{At: lost.Until, After: lost}, observed(7000 * ms), 7000 * ms},
-		"all voters rebooted":             {serving.Takeover{At: lost.Until, After: lost}, health.Report{QuorumLostFor: 8000 * ms}, 8000 * ms},
-		"no observer after a quorum loss": {serving.Takeover{At: lost.Until, After: lost}, health.Report{}, 0},
-		"no observer after a long outage": {serving.Takeover{Gap: 20000 * ms}, health.Report{}, 0},
+		"planned move":                      {"web", ago(200*ms, true), 3 * ms, 3 * ms},
+		"a check failed just before":        {"web", ago(150*ms, false), 3 * ms, 150 * ms},
+		"unreachable before the move":       {"web", ago(4000*ms, false), 3 * ms, 4000 * ms},
+		"assigned long before the handover": {"web", ago(0, true), 10000 * ms, 200 * ms},
+		"a release script ran":              {"db", ago(350*ms, true), 3 * ms, 350 * ms},
+		"never seen to be served":           {"web", period{}, 20000 * ms, 0},
 	} {
-		r := newTestRecorder(t)
-		tt.takeover.Group = "web"
-		got, _ := r.downtime(r.replica.View(), map[string]health.Report{"a": tt.peer}, tt.takeover)
+		got := downtime(view, outage{group: tt.group, after: tt.after, endedAt: end}, serving.Takeover{At: end, Gap: tt.gap})
 		clustertest.Diff(t, name, tt.want, got)
 	}
-}
-
-// In a blackout the holder may lose power first. The other voters then keep their quorum for longer than clients are
-// served.
-func TestDowntimeOfBlackoutCountsFromHoldersFailure(t *testing.T) {
-	r := newTestRecorder(t)
-	r.commit(t, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
-	r.commit(t, clustertest.Give(r.replica.View(), "a", "web"))
-	r.commit(t, clustertest.Give(r.replica.View(), "b", "web"))
-	view := r.replica.View()
-	lost := lease.QuorumLoss{Since: 1, Until: promise.Instant(10*time.Second + 1)}
-	takeover := serving.Takeover{Group: "web", Generation: view.Assignments["web"].Generation, At: lost.Until, After: lost}
-	got, _ := r.downtime(view, map[string]health.Report{"a": {QuorumLostFor: 12 * time.Second}}, takeover)
-	clustertest.Diff(t, "downtime", 12*time.Second, got)
-}
-
-// The kernel serves throughout a restart-hold, whatever the first report of the new daemon says.
-func TestRestartUnderHoldIsNoOutage(t *testing.T) {
-	r := newTestRecorder(t)
-	r.setVoters("a", "b")
-	r.commit(t, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
-	serving := health.Report{Holds: map[string]uint64{"web": 1}}
-	observer := r.opts.Observer
-	observer.Report("a", serving)
-	r.commit(t, state.Command{ExtendLease: &state.ExtendLease{Node: "a", Lease: 20 * time.Second}})
-	observer.Report("a", serving)
-	observer.Report("a", health.Report{})
-	observer.Report("a", serving)
-	clustertest.Diff(t, "outages", map[string]health.Outage{}, observer.Outages())
-}
-
-// A holder that receives nothing releases its groups when its lease ends, and the handover takes a few milliseconds.
-// Clients may have been cut off for the whole lease.
-func TestDowntimeAfterLostLease(t *testing.T) {
-	r := newTestRecorder(t)
-	r.commit(t, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
-	move := clustertest.Give(r.replica.View(), "b", "web")
-	move.Assign.Moves[0].Reason = state.Reason{Cause: state.NodeFailed, Node: "a"}
-	r.commit(t, move)
-	reports := map[string]health.Report{"a": {
-		NoLease: true,
-		Outages: map[string]health.Outage{"web": {EndedBy: "b", Length: 4 * time.Millisecond}},
-	}}
-	view := r.replica.View()
-	got, _ := r.downtime(view, reports, serving.Takeover{Group: "web", Gap: 4 * time.Millisecond})
-	clustertest.Diff(t, "downtime", view.Profile.FailoverTime(), got)
-}
-
-// The handover takes a millisecond, but clients lost the address when the carrier went.
-func TestDowntimeAfterLostCarrier(t *testing.T) {
-	r := newTestRecorder(t)
-	r.commit(t, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
-	move := clustertest.Give(r.replica.View(), "b", "web")
-	move.Assign.Moves[0].Reason = state.Reason{Cause: state.NodeUnhealthy, Node: "a"}
-	r.commit(t, move)
-	noCarrier := map[string]string{"eth0": "no carrier"}
-	reports := map[string]health.Report{"a": {
-		Interfaces: noCarrier,
-		Outages:    map[string]health.Outage{"web": {EndedBy: "b", Length: 90 * time.Millisecond}},
-	}}
-	takeover := serving.Takeover{Group: "web", Gap: time.Millisecond}
-	got, _ := r.downtime(r.replica.View(), reports, takeover)
-	clustertest.Diff(t, "downtime", 90*time.Millisecond, got)
-
-	reports["b"] = health.Report{Interfaces: noCarrier}
-	got, _ = r.downtime(r.replica.View(), reports, takeover)
-	clustertest.Diff(t, "downtime if the new holder is unreachable too", time.Duration(0), got)
 }
 
 func TestFailuresAndRecoveriesAreRecorded(t *testing.T) {

@@ -195,7 +195,8 @@ func (c Snapshot) collectHost(out emitter) {
 	for _, status := range c.Checks {
 		about := cmp.Or(status.About, state.AboutHost)
 		for _, result := range status.Nodes {
-			if result.Node == c.Status.Node && result.State != string(check.Waiting) {
+			hasResult := result.State != string(check.Waiting) && result.State != "idle"
+			if result.Node == c.Status.Node && hasResult {
 				out.flag(checkOK, result.State == string(check.OK), status.Name, string(about))
 			}
 		}

@@ -15,6 +15,12 @@ func EventText(e *state.Event) string {
 	switch {
 	case text == "" || reasonNamesNode:
 		text = e.Reason
+	case e.Reason != "" && e.Kind == state.EventHolder:
+		text += ", because " + e.Reason
+	case e.Reason != "" && e.Kind == state.EventActive:
+		text += ", after an outage because " + e.Reason
+	case e.Reason != "" && e.Kind == state.EventFailing:
+		text += " (" + e.Reason + ")"
 	case e.Reason != "":
 		text += ": " + e.Reason
 	}
@@ -50,9 +56,9 @@ func summary(e *state.Event) string {
 			return e.Node + " is back"
 		}
 	case state.EventFailing:
-		return fmt.Sprintf("%s: %s is failing", e.Node, e.Subject)
+		return fmt.Sprintf("%s is failing on %s", e.Subject, e.Node)
 	case state.EventRecovered:
-		return fmt.Sprintf("%s: %s has recovered", e.Node, e.Subject)
+		return fmt.Sprintf("%s has recovered on %s", e.Subject, e.Node)
 	case state.EventPaused:
 		if e.Duration > 0 {
 			return fmt.Sprintf("automatic moves are paused for %v", e.Duration)

@@ -415,3 +415,21 @@ func TestScriptsThatStopKeepalived(t *testing.T) {
 		}
 	}
 }
+
+// Many database pairs fail over only because the load balancer's notify_down script stops keepalived.
+func TestServerHookThatStopsKeepalived(t *testing.T) {
+	down := write(t, map[string]string{"down.sh": "#!/bin/sh\npkill keepalived\n"}) + "/down.sh"
+	got := importText(t, `vrrp_instance db {
+interface eth0
+virtual_router_id 5
+virtual_ipaddress {
+10.0.0.100
+}
+}
+virtual_server 10.0.0.100 3306 {
+real_server 10.0.0.1 3306 {
+notify_down `+down+`
+}
+}`)
+	expect(t, got, "warning: notify_down stays with keepalived's load balancer", "down.sh:2: warning: this stops keepalived")
+}

@@ -110,6 +110,7 @@ func read(s Source) (*reader, error) {
 		r.finish()
 		all, _ := blocks(e.lines)
 		r.rest = loadBalancing(all)
+		r.warnOfServerHooks(e.lines)
 		for _, in := range r.instances {
 			in.guardDirect(directServers(all))
 		}

@@ -19,6 +19,7 @@ import (
 
 	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
+	"vipd/cluster/status"
 )
 
 // Source is a configuration file to be read.
@@ -101,6 +102,10 @@ func Import(sources ...Source) (Result, error) {
 	out.Scripts = m.scripts()
 	out.Rest = collapseIdentical(m.rest)
 	m.warnOfShorterTimeout()
+	m.warnOfLostFailovers(out.Report)
+	for _, warning := range status.IneffectiveChecks(out.Groups, out.Checks) {
+		m.warn(line{file: sources[0].File}, "%s; keepalived behaves in the same way", warning)
+	}
 	if len(out.Rest) > 0 {
 		m.warn(line{file: sources[0].File},
 			"keepalived must keep running for load balancing, without VRRP: `vipctl import --rest FILE` writes that "+

@@ -17,12 +17,13 @@ func (m *merger) scripts() (files []File) {
 	for _, c := range m.checks {
 		if c.state.Script != nil {
 			programs = append(programs, c.program)
-			m.warnIfStopsKeepalived(c.program)
+			m.warnIfStopsKeepalived(c.program.allWords(), "write `exit 1` instead, so that the check fails")
 		}
 	}
 	for _, g := range m.groups {
 		for _, keyword := range slices.Sorted(maps.Keys(g.first.notify)) {
 			programs = append(programs, g.first.notify[keyword].program)
+			m.warnIfStopsKeepalived(g.first.notify[keyword].allWords(), useACheck)
 		}
 	}
 	if len(programs) == 0 {
@@ -62,10 +63,12 @@ func (m *merger) scripts() (files []File) {
 var stopping = regexp.MustCompile(`\b(?:stop|kill|killall|pkill)\b.*\bkeepalived(?:[^/\w]|$)` +
 	`|\bkeepalived(?:\.service)?\b[^/].*\b(?:stop|kill)\b`)
 
-// warnIfStopsKeepalived warns about a check script that stops keepalived instead of failing. That is a common pattern,
-// and under vipd such a check always succeeds. Only scripts that exist on the local host can be examined.
-func (m *merger) warnIfStopsKeepalived(p program) {
-	for _, path := range p.allWords() {
+const useACheck = "if that is meant to cause a failover, add a check to the group"
+
+// warnIfStopsKeepalived warns about a script that stops keepalived. That is a common way to cause a failover, and under
+// vipd it moves nothing. Only scripts that exist on the local host can be examined.
+func (p *problems) warnIfStopsKeepalived(command []string, remedy string) {
+	for _, path := range command {
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 			continue // Arguments such as /dev/stdout must not be opened.
 		}
@@ -75,9 +78,42 @@ func (m *merger) warnIfStopsKeepalived(p program) {
 		}
 		for i, s := range strings.Split(string(text), "\n") {
 			if command, _, _ := strings.Cut(s, "#"); stopping.MatchString(command) {
-				m.warn(line{file: path, number: i + 1},
-					"this stops keepalived, which has no effect on vipd: write `exit 1` instead, so that the check fails")
+				p.warn(line{file: path, number: i + 1}, "this stops keepalived, which has no effect on vipd: %s", remedy)
 			}
+		}
+	}
+}
+
+// warnOfServerHooks warns about the load balancer's scripts for a failed server. Many database pairs rely on such a script to
+// stop keepalived, and have no other check.
+func (r *reader) warnOfServerHooks(lines []line) {
+	for _, l := range lines {
+		command := words(l.text)
+		if l.only != "" || len(command) < 2 {
+			continue
+		}
+		switch command[0] {
+		case "notify_down", "quorum_down":
+			r.warn(l, "%s stays with keepalived's load balancer, and cannot move a virtual IP any more; %s, "+
+				"such as `tcp: \"127.0.0.1:PORT\"`", command[0], useACheck)
+		case "misc_path", "notify_up", "quorum_up":
+		default:
+			continue
+		}
+		r.warnIfStopsKeepalived(strings.Fields(strings.Join(command[1:], " ")), useACheck)
+	}
+}
+
+// decidesFailover matches the directives that take part in deciding which node holds the addresses.
+var decidesFailover = regexp.MustCompile(`track|vrrp_script|bfd|linkbeat|interface_up_down_delays|virtual_ipaddress`)
+
+// warnOfLostFailovers turns each unsupported directive that could change a failover into a warning, unless its line has
+// one already. The report lists them too, but among hundreds of lines.
+func (m *merger) warnOfLostFailovers(report Report) {
+	for _, e := range report {
+		hasWarning := slices.ContainsFunc(m.warnings, func(w spec.Problem) bool { return w.File == e.File && w.Line == e.Line })
+		if e.Verdict == Unsupported && decidesFailover.MatchString(e.Directive) && !hasWarning {
+			m.warn(line{file: e.File, number: e.Line}, "%s is not imported, which can change a failover: %s", e.Directive, e.Text)
 		}
 	}
 }

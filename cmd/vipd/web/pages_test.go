@@ -36,6 +36,10 @@ func (d *daemon) listen(t *testing.T) (client *api.Client, stop func()) {
 	}
 	h := api.Handlers{}
 	api.Handle(h, func(context.Context, api.StatusRequest, api.Progress) (api.Status, error) { return d.status, nil })
+	api.Handle(h, func(context.Context, api.ChecksRequest, api.Progress) (api.CheckList, error) {
+		results := []api.CheckResult{{Node: "host1", State: "ok"}, {Node: "host2", State: "failing", Text: "connection refused"}}
+		return api.CheckList{Checks: []api.CheckStatus{{Name: "nginx", What: "tcp 127.0.0.1:80", Nodes: results}}}, nil
+	})
 	api.Handle(h, func(_ context.Context, r api.EventsRequest, _ api.Progress) (api.EventsResult, error) {
 		for _, e := range d.events {
 			if err := r.Each(e, false); err != nil {
@@ -132,7 +136,7 @@ func assertInOrder(t *testing.T, page string, texts ...string) {
 func TestStatusPage(t *testing.T) {
 	assertInOrder(t, read(t, newDaemon("web", "db").serve(t)),
 		"As seen by host1", "All groups are served.", "Timeline", "db", "252 ms",
-		"Groups", "web", "host2", "host3, host1", "Nodes", "host3")
+		"Groups", "web", "host2", "host3, host1", "Checks", "connection refused", "Nodes", "host3")
 }
 
 func TestStatusPageWithoutDaemon(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 type snapshot struct {
 	api.Status
 	Events []*state.Event // oldest first
+	Checks []api.CheckStatus
 	At     time.Time
 	// QuorumAt is when the daemon last had a quorum, as far as this process knows.
 	QuorumAt time.Time
@@ -31,12 +32,17 @@ func fetchSnapshot(ctx context.Context, daemon *api.Client, previous snapshot) s
 	if err == nil && changed {
 		events, err = fetchEvents(ctx, daemon, status)
 	}
+	var checks api.CheckList
+	if err == nil && len(status.Groups) > 0 {
+		checks, err = api.Call(ctx, daemon, api.ChecksRequest{})
+	}
 	next.Err = err
 	if err != nil {
 		return next
 	}
 	next.Status = status
 	next.Events = events
+	next.Checks = checks.Checks
 	if status.Quorum {
 		next.QuorumAt = next.At
 	}

@@ -19,6 +19,7 @@ import (
 const (
 	shownProblems  = 8
 	shownGroups    = 50
+	shownChecks    = 50
 	shownAddresses = 3 // of a group
 )
 
@@ -77,6 +78,7 @@ func (p statusPage) content() g.Node {
 		g.If(hasGroups && stale, p.staleNotice()),
 		g.If(hasGroups, timelineSection(p.snapshot, p.period, p.keys)),
 		g.If(hasGroups, p.groupSection(dimmed)),
+		g.If(len(p.Checks) > 0, p.checkSection(dimmed)),
 		g.If(len(p.Nodes) > 0, p.nodeSection(dimmed)),
 	}
 }
@@ -93,8 +95,11 @@ func problemItem(c condition.Condition) g.Node {
 	return h.Li(h.Class(string(c.Severity)), h.Data("code", string(c.Code)),
 		message(c.Message()+"."),
 		g.If(!c.Since.IsZero(), h.Span(h.Class("since"), g.Text(" Started "), timestamp(c.Since), g.Text("."))),
+		g.If(len(c.Consequences) > 0, h.Ul(g.Map(c.Consequences, consequenceItem))),
 		h.P(h.Class("remedy"), message(c.Remedy())))
 }
+
+func consequenceItem(c condition.Condition) g.Node { return h.Li(message(c.Message() + ".")) }
 
 // timestamp returns a time that the page's script replaces with a relative one.
 func timestamp(t time.Time) g.Node {
@@ -166,6 +171,34 @@ func candidateItem(c api.Candidate) g.Node {
 	return h.Li(g.Textf("%s: priority %d", c.Node, c.Priority),
 		g.If(c.Adjusted != "", g.Textf(" (%s)", c.Adjusted)),
 		g.If(c.Damped != "", g.Text("; "+c.Damped)))
+}
+
+// checkSection has a row for each check on each node, the failing ones first.
+func (p statusPage) checkSection(class g.Node) g.Node {
+	var failing, others []g.Node
+	for _, check := range p.Checks {
+		for _, result := range check.Nodes {
+			if result.IsFault() {
+				failing = append(failing, p.checkRow(check, result, bad(result.Describe())))
+			} else {
+				others = append(others, p.checkRow(check, result, g.Text(result.Describe())))
+			}
+		}
+	}
+	first, rest := cut(append(failing, others...), shownChecks)
+	return section("checks", "Checks", class,
+		table([]string{"Check", "Node", "State", "Since", "Tests", "Result"}, first),
+		g.If(len(rest) > 0, h.P(g.Textf("%d more results are left out. ", len(rest)), command("vipctl checks"))))
+}
+
+func (p statusPage) checkRow(check api.CheckStatus, result api.CheckResult, state g.Node) g.Node {
+	return h.Tr(
+		h.Th(h.Scope("row"), g.Text(check.Name)),
+		cell("Node", p.nodeName(result.Node)),
+		cell("State", state),
+		cell("Since", g.If(!result.Since.IsZero(), timestamp(result.Since))),
+		cell("Tests", g.Text(check.What)),
+		cell("Result", g.Text(cmp.Or(result.Text, "–"))))
 }
 
 func (p statusPage) nodeSection(class g.Node) g.Node {

@@ -1,0 +1,197 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+	"vipd/cluster/status"
+)
+
+// restFactor is how long Outages rests after a snapshot, as a multiple of the time that the snapshot took.
+const restFactor = 5
+
+// OutagesOptions configure [Outages].
+type OutagesOptions struct {
+	Node  string // the name of this node
+	Clock platform.Clock
+	// Snapshot returns the input of a snapshot.
+	Snapshot func() status.Input
+	// Triggers are notified when the state of a group may have changed.
+	Triggers []*loop.Topic
+}
+
+// Outages measures downtime. It takes a snapshot after every change and on every tick, and remembers for each group the
+// last period in which its clients were served. When this node begins to serve them, the time since then is the downtime.
+//
+// A node can miss that a group was served, for example during a partition, so each measurement is an upper bound.
+type Outages struct {
+	opts  OutagesOptions
+	wake  chan struct{}
+	ended loop.Topic // is notified when this node has ended an outage
+
+	mu        sync.Mutex
+	sampledAt promise.Instant
+	groups    map[string]*timeline
+	finished  []outage
+}
+
+// timeline is what this node has seen of one group.
+type timeline struct {
+	last    period
+	current status.Service
+	// problem is why the group has not worked on this node since the last period, and heldHere is set if it was here.
+	problem  string
+	heldHere bool
+}
+
+// period is a time in which one node served a group's clients. The zero period means that none is known.
+type period struct {
+	holder string
+	// from is zero if the period began before this process first saw it.
+	from, until promise.Instant
+	isOrderly   bool // the holder handed the group over, and nothing had failed
+}
+
+// outage is the time from the end of a period until this node served the group's clients.
+type outage struct {
+	group    string
+	after    period
+	endedAt  promise.Instant
+	problem  string // see timeline
+	heldHere bool
+}
+
+// NewOutages returns an Outages that sees nothing before Run.
+func NewOutages(opts OutagesOptions) *Outages {
+	return &Outages{opts: opts, wake: loop.Subscribe(opts.Triggers...), groups: map[string]*timeline{}}
+}
+
+// Run takes snapshots until ctx ends.
+func (o *Outages) Run(ctx context.Context) error {
+	loop.Run(ctx, o.wake, func() time.Duration {
+		began := time.Now()
+		o.sample(o.opts.Snapshot(), o.opts.Clock.Now())
+		loop.Sleep(ctx, min(restFactor*time.Since(began), batchDelay/2))
+		return loop.UntilTick()
+	})
+	return nil
+}
+
+func (o *Outages) sample(in status.Input, now promise.Instant) {
+	view := in.State
+	if self := view.Nodes[o.opts.Node]; self == nil || self.IsWitness() {
+		return
+	}
+	services := status.ServicesOf(in)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	// A node that was stalled or has no quorum cannot tell what has happened since its previous snapshot.
+	isContinuous := in.Local.Lease > 0 && now.Sub(o.sampledAt) <= 2*loop.Tick
+	o.sampledAt = now
+	maps.DeleteFunc(o.groups, func(name string, _ *timeline) bool { return view.Groups[name] == nil })
+	o.finished = slices.DeleteFunc(o.finished, func(ended outage) bool { return view.Groups[ended.group] == nil })
+
+	for i := range o.finished {
+		// The previous holder's account of a failure can arrive just after the takeover.
+		ended := &o.finished[i]
+		isPlanned := view.Assignments[ended.group].Reason.Cause.IsPlanned()
+		if now.Sub(ended.endedAt) < batchDelay && !isPlanned {
+			ended.after.shorten(services, ended.group, now)
+		}
+	}
+	for name := range view.Groups {
+		if o.groups[name] == nil {
+			o.groups[name] = &timeline{}
+		}
+		t := o.groups[name]
+		t.follow(services, name, now, isContinuous)
+		o.advance(t, view, name, services.Of(name), now)
+	}
+}
+
+// follow updates the end of the last period.
+func (t *timeline) follow(services status.Services, group string, now promise.Instant, isContinuous bool) {
+	service := services.Of(group)
+	continues := service.Works && service.Holder == t.last.holder
+	if t.current.Works && (continues || isContinuous) {
+		t.last.until = now
+		t.last.isOrderly = true
+	}
+	t.last.shorten(services, group, now)
+}
+
+// advance moves a timeline to the current snapshot, and begins a new period if the group works again or has moved. The
+// caller holds mu.
+func (o *Outages) advance(t *timeline, view *state.State, group string, service status.Service, now promise.Instant) {
+	previous := t.current
+	t.current = service
+	isHere := service.Holder == o.opts.Node
+	switch {
+	case service.State == api.GroupBackup:
+		*t = timeline{current: service} // Nothing is known about the clients of a router outside the cluster.
+	case !service.Works:
+		if isHere {
+			t.heldHere = true
+			t.problem = cmp.Or(t.problem, service.Problem)
+		}
+	case !previous.Works || previous.Holder != service.Holder:
+		if isHere {
+			o.finished = append(o.finished, outage{group, t.last, now, t.problem, t.heldHere})
+			o.ended.Notify()
+		}
+		next := period{holder: service.Holder, until: now.Add(-view.Profile.Renew)}
+		if sawItBegin := t.last.holder != "" || previous.State == api.GroupDown || isHere; sawItBegin {
+			next.from = next.until // The snapshot lags behind by up to that much.
+		}
+		*t = timeline{last: next, current: service}
+	}
+}
+
+// shorten moves the end of the period back to the holder's last known success, but not beyond its start.
+func (p *period) shorten(services status.Services, group string, now promise.Instant) {
+	if p.holder == "" {
+		return
+	}
+	since, isOrderly := services.SinceLastSuccess(group, p.holder)
+	p.until = min(p.until, now.Add(-since))
+	if p.from != 0 {
+		p.until = max(p.until, p.from)
+	}
+	p.isOrderly = p.isOrderly && isOrderly
+}
+
+// take removes the outages that this node has ended and for which isDue returns true, and returns them. worksHere says
+// whether this node still serves the group's clients. others are the remaining outages.
+func (o *Outages) take(isDue func(ended outage, worksHere bool) bool) (due, others []outage) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, ended := range o.finished {
+		current := o.groups[ended.group].current
+		if isDue(ended, current.Works && current.Holder == o.opts.Node) {
+			due = append(due, ended)
+		} else {
+			others = append(others, ended)
+		}
+	}
+	o.finished = slices.Clone(others)
+	return due, others
+}
+
+// serviceOf returns a group's service in the last snapshot.
+func (o *Outages) serviceOf(group string) status.Service {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if t := o.groups[group]; t != nil {
+		return t.current
+	}
+	return status.Service{}
+}

@@ -1,0 +1,112 @@
+package status
+
+import (
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/control/check"
+	"vipd/cluster/core/state"
+)
+
+// Services is the part of a snapshot from which the history measures downtime.
+type Services struct{ c *cluster }
+
+// ServicesOf returns the Services of a snapshot. in.State must not be nil, and in.Fitness is not needed.
+func ServicesOf(in Input) Services { return Services{newCluster(in)} }
+
+// Service says whether the clients of one group are served.
+type Service struct {
+	State  api.GroupState
+	Holder string
+	// Works is set if the holder reports that it serves the group, and nothing contradicts that.
+	Works bool
+	// IsStarting is set while a service check on the holder is waiting for its first success.
+	IsStarting bool
+	// Clients lists the other hosts from which the group's service checks pass.
+	Clients []string
+	// Problem says what keeps the holder from serving, as a clause in which the holder describes itself. It may be empty.
+	Problem string
+}
+
+// Of returns the Service of a group, which must exist.
+func (s Services) Of(name string) Service {
+	g := s.c.groups[name]
+	own := g.service.Own.State
+	service := Service{State: g.state, Holder: g.holder, IsStarting: own == check.Waiting || own == check.Starting}
+	service.Clients = g.service.SuccessfulClients
+	isUp := g.state == api.GroupServing || g.state == api.GroupUnverified
+	service.Works = isUp && s.c.isReporting(g.holder) && !service.IsStarting
+	switch g.state {
+	case api.GroupDegraded:
+		service.Problem = "a health check failed"
+	case api.GroupUnreachable:
+		service.Problem = "it was unreachable for clients"
+	default:
+	}
+	return service
+}
+
+// SinceLastSuccess returns an upper bound on the time since a node was last serving a group's clients. The answer is only
+// meaningful for a node that was serving them in the previous snapshot. isOrderly reports that nothing has failed there.
+func (s Services) SinceLastSuccess(group, node string) (since time.Duration, isOrderly bool) {
+	c := s.c
+	g := c.State.Groups[group]
+	profile := c.State.Profile
+	report := c.report(node)
+	reportAge := c.Peers[node].ReportAge
+
+	since = c.silenceOf(node)
+	if c.State.Drill.Rehearses(node) {
+		// The network works, so the node serves until its fence closes.
+		return max(since-servedAfterRenewal(profile), 0), false
+	}
+	if report.Holds[group] == 0 {
+		since = max(since, reportAge+profile.Renew) // A report can take that long to be composed and to arrive.
+	}
+
+	var failedFor time.Duration
+	if failing := report.FailingFor(c.State, g); failing > 0 {
+		failedFor = reportAge + failing
+	}
+	if node == c.groups[group].holder {
+		failedFor = max(failedFor, c.clientsFailingFor(c.groups[group]))
+	}
+	if report.NoLease {
+		// Whatever cut the node off from the voters a lease ago may have cut it off from the clients too.
+		failedFor = max(failedFor, reportAge+profile.FailoverTime())
+	}
+	return max(since, failedFor), failedFor == 0 && c.hears(node) && c.hasQuorum()
+}
+
+// silenceOf returns for how long the local node has had no sign that a node is running and connected.
+func (c *cluster) silenceOf(node string) (silence time.Duration) {
+	switch {
+	case node == c.Local.Name:
+	case c.Local.ReceivesRenewals:
+		silence = c.Peers[node].SinceRenewal
+	default:
+		silence = c.Peers[node].ReportAge
+	}
+	servesWithoutLease := node == c.Local.Name && len(c.fallbackGroups()) > 0
+	if !c.hasQuorum() && !c.Local.QuorumLostAt.IsZero() && !servesWithoutLease {
+		silence = max(silence, c.Now.Sub(c.Local.QuorumLostAt))
+	}
+	return silence
+}
+
+// clientsFailingFor returns for how long the other nodes have failed to reach a group on its holder, or 0. The holder
+// reports that too, but only after their reports have reached it.
+func (c *cluster) clientsFailingFor(g *group) (longest time.Duration) {
+	if verdict := c.Probes[g.spec.Name]; verdict.IsBlackholed() && verdict.Holder == g.holder {
+		longest = verdict.DetectionTime
+	}
+	if g.service.IsUnreachable() {
+		longest = max(longest, g.service.Client.FailingFor)
+	}
+	return max(longest, g.service.Own.FailingFor)
+}
+
+// servedAfterRenewal returns for how long a fence stays open after the last renewal, at least.
+func servedAfterRenewal(profile state.Profile) time.Duration {
+	return profile.FailoverTime() - profile.FencedGap() - profile.Margin
+}
