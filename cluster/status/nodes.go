@@ -57,9 +57,10 @@ func (c *cluster) isReporting(name string) bool {
 // isHeardByAnotherVoter reports whether a voter other than the local node confirms that it receives a node's packets.
 func (c *cluster) isHeardByAnotherVoter(name string) bool {
 	return slices.ContainsFunc(c.State.Voters.Names, func(voter string) bool {
-		// A voter that is further along in the log may have stopped listing a node that has been declared failed.
-		isComparable := c.isReporting(voter) && c.report(voter).Applied <= c.State.Index
-		return voter != c.Local.Name && voter != name && isComparable && c.receives(voter, name)
+		// A voter that is further along in the log may have stopped listing a node that has been declared failed. Gossip
+		// settles that case, because it also probes through other members.
+		isConclusive := c.report(voter).Applied <= c.State.Index || c.Peers[name].IsInGossip
+		return voter != c.Local.Name && voter != name && c.isReporting(voter) && isConclusive && c.receives(voter, name)
 	})
 }
 

@@ -79,6 +79,8 @@ type Peer struct {
 	ReportAge time.Duration
 	// SinceRenewal is the time since the member last renewed its lease with the local node.
 	SinceRenewal time.Duration
+	// IsInGossip is set while gossip considers the member alive, which lasts some seconds beyond a failure.
+	IsInGossip bool
 	// RoundTrip is how long the member takes to acknowledge a renewal, or 0 if that is unknown.
 	RoundTrip time.Duration
 	Version   string

@@ -8,6 +8,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/control/health"
+	"vipd/cluster/core/mesh"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status"
 )
@@ -86,9 +87,9 @@ func (m *Member) isCatchingUp(cluster health.Cluster) bool {
 
 func (m *Member) snapshotPeers(cluster health.Cluster) map[string]status.Peer {
 	view := cluster.State
-	versions := map[string]string{}
+	gossip := map[string]mesh.Peer{}
 	for _, peer := range m.Gossip.Members() {
-		versions[peer.Name] = peer.Meta.Version
+		gossip[peer.Name] = peer
 	}
 	peers := make(map[string]status.Peer, len(view.Nodes))
 	for name := range view.Nodes {
@@ -96,7 +97,8 @@ func (m *Member) snapshotPeers(cluster health.Cluster) map[string]status.Peer {
 			ReportIsCurrent: cluster.IsCurrent(name),
 			SinceRenewal:    m.Lease.SinceLastRenewal(name),
 			RoundTrip:       m.Lease.RoundTrip(name).Round(100 * time.Microsecond),
-			Version:         versions[name],
+			IsInGossip:      gossip[name].State == mesh.Alive,
+			Version:         gossip[name].Meta.Version,
 			CommandVersion:  m.Progress.Of(name).CommandVersion,
 		}
 		report := cluster.Report(name)

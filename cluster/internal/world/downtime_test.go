@@ -2,6 +2,7 @@ package world
 
 import (
 	"cmp"
+	"slices"
 	"testing"
 	"time"
 
@@ -43,13 +44,13 @@ type recording struct {
 	isLost bool
 }
 
-func (r *recording) follow(w *World) {
-	hasLeader := w.Leader() != nil
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (r *recording) follow(s *situation) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if r.host == nil || r.couldCommitFor > placementTime {
 		return
 	}
+	hasLeader := slices.ContainsFunc(s.hosts, func(h *Host) bool { return !s.down[h] && !h.memberStatus().leadsSince.IsZero() })
 	status := r.host.memberStatus()
 	r.member = cmp.Or(r.member, status.member)
 	r.isLost = r.isLost || status.member != r.member
@@ -85,7 +86,7 @@ func (s *situation) watchGroup(group string) (stop func() []trueOutage) {
 				outages[len(outages)-1].recording = recording{host: s.Host(truth.holder)}
 			}
 			for i := range outages {
-				outages[i].recording.follow(s.World)
+				outages[i].recording.follow(s)
 			}
 			wasUp = isUp
 			if isUp {

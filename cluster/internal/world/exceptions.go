@@ -207,11 +207,21 @@ func (w *World) quorumExcuse(h *Host) excuse {
 		lostDataAt := latestOf(append(quorum, h), func(f *hostHistory) time.Time { return f.lostDataAt })
 		e := longest(excuse{lostData, lostDataAt}, excuse{lostQuorum, apartAt})
 		for _, voter := range quorum {
-			e = longest(e, cached(w.history.voterExcuses, voter, w.voterExcuse))
+			e = longest(e, cached(w.history.voterExcuses, voter, w.voterExcuse), w.oldGrantsExcuse(voter, h))
 		}
 		first = shortest(first, e)
 	}
 	return first
+}
+
+// oldGrantsExcuse returns until when a voter that has restarted may keep what it granted to a host before that host
+// rebooted. The host's new process cannot end a lease that it does not know.
+func (w *World) oldGrantsExcuse(voter, h *Host) excuse {
+	grantTime := w.grantTime(w.longestOrdinaryLease())
+	if voter.faults.endedAt.IsZero() || h.faults.amnesiaAt.Before(voter.faults.endedAt.Add(-grantTime)) {
+		return excuse{}
+	}
+	return startupWait.after(voter.faults.startedAt, grantTime)
 }
 
 // apartAt returns when a host last could not exchange renewals with all voters of a quorum.
