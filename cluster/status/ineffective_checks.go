@@ -33,7 +33,8 @@ func IneffectiveChecks(groups []state.Group, checks []state.Check) (warnings []s
 func describeIneffective(g state.Group, use state.CheckUse, holder string) string {
 	warning := fmt.Sprintf("by itself, check %s can never move %s away from a failing node, because ", use.Name, g.Name)
 	if !g.Preempt {
-		return warning + "a weight has no effect on the holder with `preempt: false`; use `weight: 0`, or `preempt: true`"
+		const reason = "a weight has no effect on the holder with `preempt: false`; use `weight: 0`, or `preempt: true`"
+		return warning + reason
 	}
 	return warning + fmt.Sprintf("its weight of %d does not exceed the gap between priority %d and the next one; "+
 		"use `weight: 0`, or a larger weight", use.Weight, g.PriorityOn(holder))
