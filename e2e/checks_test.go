@@ -141,7 +141,7 @@ func TestChecks(t *testing.T) {
 			[]string{"link", "add", "bad0", "type", "bridge"}, []string{"link", "del", "bad0"},
 		},
 		"interface": {
-			"uplink", "its interface up0 is down", "check uplink fails: its interface up0 is down",
+			"uplink", "its interface up0 is down", "check uplink fails (its interface up0 is down)",
 			[]string{"link", "set", "up0", "down"}, []string{"link", "set", "up0", "up"},
 		},
 	} {

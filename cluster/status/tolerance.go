@@ -140,8 +140,10 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 func (s scenario) hasLease(node string) bool {
 	reached := 0
 	for _, voter := range s.voters {
-		// Only its own report says what a voter receives.
-		isUp := voter != s.lost && s.nodes[voter] == api.Alive && s.Peers[voter].ReportIsCurrent
+		// Only its own report says what a voter receives. A node that has just started has no reports yet, and goes by
+		// the voter's renewals.
+		isKnown := s.Peers[voter].ReportIsCurrent || s.Local.CatchingUp
+		isUp := voter != s.lost && s.nodes[voter] == api.Alive && isKnown
 		if isUp && s.connected(node, voter) && s.brokenRoute(node, voter) == "" {
 			reached++
 		}
