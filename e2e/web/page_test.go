@@ -49,9 +49,9 @@ func TestPage(t *testing.T) {
 
 	client := watch(s)
 	s.Must(c.Nodes[1].Host.Cut()) // after kill -9 the kernel would reply until the lease expires
-	awaitHeading(t, ctx, "", "All 3 groups are served. node2 has failed. A failure of node1 or node3 would cause an outage.")
+	awaitHeading(t, ctx, "", "node2 has failed. All 3 groups are served. A failure of node1 or node3 would cause an outage.")
 	compareOutage(t, ctx, longest(s, client))
-	awaitHeading(t, ctx, page, "All 3 groups are served. node2 has failed")
+	awaitHeading(t, ctx, page, "node2 has failed. All 3 groups are served")
 	shoot(t, ctx, "failed", 1200, false)
 	shoot(t, ctx, "failed-dark", 800, true)
 	shoot(t, ctx, "failed-phone", 390, false)
