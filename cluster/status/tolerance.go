@@ -142,7 +142,7 @@ func (s scenario) hasLease(node string) bool {
 	for _, voter := range s.voters {
 		// Only its own report says what a voter receives. A node that has just started has no reports yet, and goes by
 		// the voter's renewals.
-		isKnown := s.Peers[voter].ReportIsCurrent || s.Local.CatchingUp
+		isKnown := voter == node || s.Peers[voter].ReportIsCurrent || s.Local.CatchingUp
 		isUp := voter != s.lost && s.nodes[voter] == api.Alive && isKnown
 		if isUp && s.connected(node, voter) && s.brokenRoute(node, voter) == "" {
 			reached++
