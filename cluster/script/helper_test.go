@@ -139,7 +139,7 @@ func TestLeasedScriptThatEndsInTime(t *testing.T) {
 	clustertest.Diff(t, "output of the server", "server\n", string(written))
 }
 
-// A leased script and its children are killed, even if they ignore SIGTERM.
+// A leased script and its children are killed, even if they ignore SIGTERM and are starting more children.
 func TestLeasedScriptIsKilled(t *testing.T) {
 	for name, tt := range map[string]struct {
 		signal syscall.Signal // for the helper process
@@ -155,7 +155,8 @@ func TestLeasedScriptIsKilled(t *testing.T) {
 			result := make(chan error, 1)
 			go func() {
 				// timeout(1) moves to a process group of its own before its child opens the pipe.
-				text := "trap '' TERM; timeout 1000 sh -c 'sleep 1000 >" + fifo + "'"
+				children := "numbers=$(seq 200); exec >" + fifo + "; for n in $numbers; do sleep 100 & done; wait"
+				text := "trap '' TERM; timeout 1000 sh -c '" + children + "'"
 				_, err := h.Exec(t.Context(), Command{Path: shell, Args: []string{text}, Leased: true})
 				result <- err
 			}()

@@ -46,9 +46,9 @@ type tether struct {
 }
 
 // tetheredShell runs its arguments as a command, and exits with that command's status. It survives SIGTERM, which is
-// meant for the command. When the pipe is closed, a subshell kills the shell's descendants, some of which may be in other
-// process groups, and then the process group. It follows proc_tid_children(5), because searching all processes for the
-// session would take too long on a large host.
+// meant for the command. When the pipe is closed, a subshell kills the shell's descendants and the process groups that
+// they lead. Only a signal for the group reaches a child that is being forked. The subshell follows
+// proc_tid_children(5), because searching all processes for the session would take too long on a large host.
 const tetheredShell = `exec 3<&0 4>&2 </dev/null 2>/dev/null
 end() {
 	kill -STOP $1
@@ -57,7 +57,7 @@ end() {
 		read -r children <$list
 		for child in $children; do [ $child = "$self" ] || end $child; done
 	done
-	kill -KILL $1
+	kill -KILL $1 -$1
 }
 (
 	trap '' TERM HUP
