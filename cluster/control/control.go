@@ -28,6 +28,7 @@ import (
 	"vipd/cluster/control/leader"
 	"vipd/cluster/control/probe"
 	"vipd/cluster/control/serving"
+	"vipd/cluster/control/tickle"
 	"vipd/cluster/control/voters"
 	"vipd/cluster/control/vrrprouter"
 	"vipd/cluster/core"
@@ -37,6 +38,7 @@ import (
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/vip"
+	"vipd/vip/connections"
 	"vipd/vip/iproute"
 )
 
@@ -44,12 +46,13 @@ import (
 type Kernel interface {
 	probe.SegmentKernel
 	probe.VIPKernel
+	tickle.Sockets
 	Probe(
 		ctx context.Context, name string, ips []netip.Addr, members []net.HardwareAddr,
 	) (map[netip.Addr]net.HardwareAddr, error)
 	PathTo(netip.Addr) ([]netip.Addr, error)
 	SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error)
-	ResetConnections([]vip.Address) (int, error)
+	Tickle(ctx context.Context, interfaceName string, list connections.List) error
 	LimitRouting(after time.Duration) error
 }
 
@@ -71,6 +74,8 @@ type Options struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// QueryRouters calls [vrrprouter.Predecessors.Reported] on another member.
 	QueryRouters func(context.Context, *state.Node, state.Process) (map[string]vrrprouter.ReportedRouters, error)
+	// SendConnections calls [tickle.Tickler.Receive] on another host.
+	SendConnections func(context.Context, *state.Node, []tickle.Part) error
 }
 
 // Control is the control tier of one member. Its exported components serve the operator's commands and the status tier.
@@ -103,6 +108,10 @@ type Control struct {
 	routed       *hook.RoutingFence
 	routes       *hook.Routes
 
+	// The clients' TCP connections.
+	Connections *tickle.Publisher
+	Tickler     *tickle.Tickler
+
 	Drills *drill.Runner
 
 	// Outdated is notified when something has changed that belongs in this node's report.
@@ -131,6 +140,7 @@ func New(o Options) *Control {
 	c.addRouters()
 	c.addHolder()
 	c.addHooks()
+	c.addTickles()
 	return c
 }
 
@@ -227,6 +237,8 @@ func (c *Control) Run(ctx context.Context) error {
 		c.Addresses.Run, c.Addresses.WatchHost, c.takeovers.Run, c.conflicts.Run,
 		c.Routers.Run, c.Predecessors.Run, c.Fallback.Run,
 		c.routes.Run, c.attacher.Run, c.missing.Run, c.routed.Run,
+		// The clients' TCP connections.
+		c.Connections.Run, c.Tickler.Run,
 		c.Drills.Run,
 	)
 }

@@ -10,6 +10,7 @@ import (
 	"vipd/cluster/control/hook"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/control/serving"
+	"vipd/cluster/control/tickle"
 	"vipd/cluster/control/vrrprouter"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
@@ -55,22 +56,21 @@ func (c *Control) addRouters() {
 func (c *Control) addHolder() {
 	o := c.options
 	c.Addresses = serving.NewReconciler(serving.Options{
-		Self:             c.core.Self,
-		Clock:            o.Clock,
-		Log:              o.Log,
-		Health:           c.Health,
-		Lease:            c.core.Lease,
-		Gate:             c.core.Gate,
-		Server:           c.core.Server,
-		Host:             c.core.Host,
-		Fallback:         c.Fallback,
-		Routers:          c.Routers,
-		Scripts:          hook.Handover{Node: c.core.Self.Node, Log: o.Log, Scripts: c.scripts()},
-		Inherited:        c.core.Inherited,
-		GuardedByAll:     c.core.Progress.GuardedByAll,
-		LinkHealth:       o.Links.Health,
-		ResetConnections: o.Kernel.ResetConnections,
-		RecordTakeovers:  func(takeovers []serving.Takeover) { c.observer.Takeovers(takeovers) },
+		Self:            c.core.Self,
+		Clock:           o.Clock,
+		Log:             o.Log,
+		Health:          c.Health,
+		Lease:           c.core.Lease,
+		Gate:            c.core.Gate,
+		Server:          c.core.Server,
+		Host:            c.core.Host,
+		Fallback:        c.Fallback,
+		Routers:         c.Routers,
+		Scripts:         hook.Handover{Node: c.core.Self.Node, Log: o.Log, Scripts: c.scripts()},
+		Inherited:       c.core.Inherited,
+		GuardedByAll:    c.core.Progress.GuardedByAll,
+		LinkHealth:      o.Links.Health,
+		RecordTakeovers: func(takeovers []serving.Takeover) { c.observer.Takeovers(takeovers) },
 		Triggers: []*loop.Topic{
 			c.core.Raft.Commits(), c.core.Lease.Changes(), c.core.GateChanged, c.core.Refreshed,
 			c.core.ProgressChanged.Later(), &c.Fallback.Changed, &c.Predecessors.Resumed,
@@ -150,6 +150,17 @@ func (c *Control) addHooks() {
 		LimitRouting:   limitRouting,
 		LeaseLeft:      func() time.Duration { return c.core.Gate.Deadline().Sub(c.options.Clock.Now()) },
 		KeptForRestart: c.core.Gate.Kept,
+	})
+}
+
+// addTickles creates the components that reset the clients' connections after a change of the holder.
+func (c *Control) addTickles() {
+	o := c.options
+	c.Connections = tickle.NewPublisher(tickle.PublisherOptions{
+		Log: o.Log, Health: c.Health, Holder: c.Addresses, Sockets: o.Kernel, Send: o.SendConnections,
+	})
+	c.Tickler = tickle.NewTickler(tickle.TicklerOptions{
+		Log: o.Log, Replica: c.core.Raft, Holder: c.Addresses, OnHost: c.core.Server.OnHost, Tickle: o.Kernel.Tickle,
 	})
 }
 

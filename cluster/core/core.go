@@ -45,13 +45,14 @@ type Core struct {
 	Fatal loop.Fatal
 
 	// The network.
-	Keyring *trust.Keyring
-	Rotator *rotation.Rotator
-	Calls   *trust.CallClient
-	Gossip  *mesh.Gossip
-	Peers   *mesh.Peers
-	mux     *trust.Mux
-	verbs   *http.ServeMux
+	Keyring   *trust.Keyring
+	Rotator   *rotation.Rotator
+	Calls     *trust.CallClient
+	HostCalls *trust.CallClient // refuses to call a witness
+	Gossip    *mesh.Gossip
+	Peers     *mesh.Peers
+	mux       *trust.Mux
+	verbs     *http.ServeMux
 
 	// The log.
 	Stores     *storage.Raft

@@ -59,12 +59,14 @@ func (c *Core) openKeyring() (err error) {
 // openPort binds the cluster port, which carries Raft and the calls between nodes.
 func (c *Core) openPort() error {
 	c.Calls = trust.NewCallClient(c.Keyring.Credentials, "")
+	c.HostCalls = trust.NewHostCallClient(c.Keyring.Credentials, "")
 	listener, err := c.options.Network.Listen(netip.AddrPortFrom(c.options.Listen, uint16(c.options.ClusterPort)))
 	if err != nil {
 		return fmt.Errorf("listen for other nodes: %w", err)
 	}
 	c.opened = append(c.opened, func() error {
 		c.Calls.Close()
+		c.HostCalls.Close()
 		if err := listener.Close(); !errors.Is(err, net.ErrClosed) { // The mux may have closed it already.
 			return err
 		}

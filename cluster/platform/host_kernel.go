@@ -13,6 +13,7 @@ import (
 
 	"vipd/vip"
 	"vipd/vip/announce"
+	"vipd/vip/connections"
 	"vipd/vip/fence"
 	"vipd/vip/iproute"
 	"vipd/vrrp"
@@ -93,8 +94,18 @@ func (hostKernel) SetRoutes(routes []iproute.Route, rules []iproute.Rule) (vip.R
 	return vip.SetRoutes(routes, rules)
 }
 
-func (hostKernel) ResetConnections(addresses []vip.Address) (int, error) {
-	return vip.ResetConnections(addresses)
+func (hostKernel) FindConnections(
+	ctx context.Context, addresses []netip.Addr, limit int,
+) (map[netip.Addr]connections.List, error) {
+	return connections.Find(ctx, addresses, limit)
+}
+
+func (hostKernel) AbortConnections(ctx context.Context, addresses []netip.Addr, isGone func(netip.Addr) bool) (int, error) {
+	return connections.Abort(ctx, addresses, isGone)
+}
+
+func (hostKernel) Tickle(ctx context.Context, interfaceName string, list connections.List) error {
+	return connections.Tickle(ctx, interfaceName, list)
 }
 
 // Neighbors implements Kernel.

@@ -8,6 +8,7 @@ import (
 
 	"vipd/vip"
 	"vipd/vip/announce"
+	"vipd/vip/connections"
 	"vipd/vip/fence"
 	"vipd/vip/iproute"
 )
@@ -54,9 +55,12 @@ type Kernel interface {
 	OpenHelloSocket(name string) (HelloSocket, error)
 	// SetRoutes replaces all of vipd's routes and rules on the host, like [vip.SetRoutes].
 	SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error)
-	// ResetConnections aborts the TCP connections of addresses that are about to be removed, like
-	// [vip.ResetConnections].
-	ResetConnections([]vip.Address) (int, error)
+	// FindConnections lists the TCP connections of local addresses, like [connections.Find].
+	FindConnections(ctx context.Context, addresses []netip.Addr, limit int) (map[netip.Addr]connections.List, error)
+	// AbortConnections closes the TCP connections of addresses that have left the host, like [connections.Abort].
+	AbortConnections(ctx context.Context, addresses []netip.Addr, isGone func(netip.Addr) bool) (int, error)
+	// Tickle makes the peers of another host's connections reset them, like [connections.Tickle].
+	Tickle(ctx context.Context, interfaceName string, list connections.List) error
 	// RemoveVirtualMACs removes the VRRP interfaces that a previous process left, and returns their names.
 	RemoveVirtualMACs() ([]string, error)
 }

@@ -8,6 +8,7 @@ import (
 
 	"vipd/vip"
 	"vipd/vip/announce"
+	"vipd/vip/connections"
 	"vipd/vip/iproute"
 )
 
@@ -32,7 +33,9 @@ func (unprivileged) SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome
 	return vip.RouteOutcome{}, nil
 }
 
-func (unprivileged) ResetConnections([]vip.Address) (int, error) { return 0, nil }
+func (unprivileged) FindConnections(context.Context, []netip.Addr, int) (map[netip.Addr]connections.List, error) {
+	return nil, nil
+}
 
 type noAddresses struct{}
 

@@ -31,8 +31,8 @@ groups:
   # or only ARP and neighbour discovery (arp). LVS with direct routing and kube-proxy
   # require arp. Default: all
   guard: all
-  # Whether the old holder leaves TCP connections alone in a planned move. By default it resets the
-  # connections that terminate on the addresses, so that clients reconnect at once. Default: false
+  # Whether to leave TCP connections alone when the holder changes. By default vipd resets those
+  # that terminated on the old holder, so that waiting clients reconnect at once. Default: false
   keep_connections: false
 
   # --- Placement ---

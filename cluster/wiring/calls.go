@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"vipd/cluster/api"
+	"vipd/cluster/control/tickle"
 	"vipd/cluster/control/vrrprouter"
 	"vipd/cluster/core/state"
 )
@@ -33,4 +34,9 @@ func (m *Member) routersOn(
 ) (routers map[string]vrrprouter.ReportedRouters, err error) {
 	err = m.Calls.Call(ctx, peer.Address, "routers", asker, &routers)
 	return routers, err
+}
+
+// sendConnections gives another host a list of this node's connections. A witness must not learn who the clients are.
+func (m *Member) sendConnections(ctx context.Context, to *state.Node, parts []tickle.Part) error {
+	return m.HostCalls.Call(ctx, to.Address, "connections", parts, nil)
 }

@@ -44,17 +44,18 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 	}
 	m.services = m.Services()
 	m.Control = control.New(control.Options{
-		Core:         m.services,
-		Clock:        m.Clock,
-		Log:          m.Log,
-		Metrics:      m.metrics,
-		Kernel:       o.Kernel,
-		Links:        o.Links,
-		IsWitness:    m.Keyring.IsWitness,
-		IsBooting:    o.IsBooting,
-		HasAddress:   o.Network.HasAddress,
-		Dial:         o.Dial,
-		QueryRouters: m.routersOn,
+		Core:            m.services,
+		Clock:           m.Clock,
+		Log:             m.Log,
+		Metrics:         m.metrics,
+		Kernel:          o.Kernel,
+		Links:           o.Links,
+		IsWitness:       m.Keyring.IsWitness,
+		IsBooting:       o.IsBooting,
+		HasAddress:      o.Network.HasAddress,
+		Dial:            o.Dial,
+		QueryRouters:    m.routersOn,
+		SendConnections: m.sendConnections,
 	})
 	m.History = history.New(history.Options{
 		Self:          m.Self,
@@ -71,6 +72,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 	m.ServeHosts("preflight", trust.HandleCall(m.Preflight))
 	m.ServeHosts("drill-hooks", trust.HandleCall(m.drillHooks))
 	m.ServeHosts("routers", trust.HandleCall(m.routers))
+	m.ServeHosts("connections", trust.HandleCall(m.Control.Tickler.Receive))
 	if err := m.Start(m.Control.Receive); err != nil {
 		m.metrics.Close()
 		return nil, errors.Join(err, m.Abandon())

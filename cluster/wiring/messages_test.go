@@ -13,6 +13,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/control/health"
+	"vipd/cluster/control/tickle"
 	"vipd/cluster/core/membership"
 	"vipd/cluster/core/mesh"
 	"vipd/cluster/core/progress"
@@ -40,6 +41,7 @@ var messages = map[string]any{
 	"membership":      (*membership.Verifier).HandleQuery,
 	"secret":          (*rotation.Rotator).Receive,
 	"routers":         (*Member).routers,
+	"connections":     (*tickle.Tickler).Receive,
 	"recovery-status": membership.RecoveryStatus{},
 	"token":           membership.TokenRequest{},
 	"token/response":  membership.TokenResponse{},

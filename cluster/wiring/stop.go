@@ -63,6 +63,7 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 	if err := m.ReleaseGroups(ctx, progress); err != nil {
 		return err
 	}
+	m.handOverConnections(ctx)
 	if leader, _ := m.Raft.Leader(); !m.HasLease() || leader == "" {
 		return nil
 	}
@@ -71,6 +72,15 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 		return nil // the other nodes are stopping too
 	}
 	return err
+}
+
+// handOverConnections gives the new holders a moment to learn which clients they have to reset.
+func (m *Member) handOverConnections(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if err := m.Control.Connections.AwaitHandover(ctx); err != nil {
+		m.Log.Debug("stopping before the TCP connections were closed", "error", err)
+	}
 }
 
 func (m *Member) setStopping(stopping bool) {

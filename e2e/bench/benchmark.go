@@ -15,10 +15,13 @@ const failoverTimeLimit = 150 * time.Second
 
 var benchmarkedFaults = []fault{cableCut, cleanStop, plannedMove}
 
+// crowdedFaults are measured with one lab at a time, because their clients keep the CPUs busy.
+var crowdedFaults = []fault{plannedMove.withCrowd(), cableCut.withCrowd()}
+
 // benchmarkSettings holds the rows of each section of the benchmark.
 type benchmarkSettings struct {
-	failover, scale []setting
-	witness         setting
+	failover, crowd, scale []setting
+	witness                setting
 }
 
 func newBenchmarkSettings(bin string) benchmarkSettings {
@@ -40,6 +43,7 @@ func newBenchmarkSettings(bin string) benchmarkSettings {
 			pick("keepalived", "keepalived:100ms"),
 			[]setting{{id: "keepalived:10ms", product: keepalived{advert: 10 * time.Millisecond}, window: time.Second}},
 		),
+		crowd:   pick("vipd", "keepalived"),
 		witness: variant("witness", 3, vipd{witness: true}),
 		scale: []setting{
 			variant("3-hosts", 3, vipd{extraGroups: 99}),
@@ -69,11 +73,15 @@ func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error 
 
 	settings := newBenchmarkSettings(bin)
 	scaleJobs := append([]job{r.idleJob()}, r.trialJobs([]fault{cableCut}, min(*runs, 5))...)
-	for _, b := range []batch{
+	batches := []batch{
 		{settings: settings.failover, jobs: r.trialJobs(benchmarkedFaults, *runs), timeLimit: failoverTimeLimit},
 		{settings: append(slices.Clone(settings.failover), settings.witness), jobs: []job{r.idleJob()}},
 		{settings: settings.scale, jobs: scaleJobs},
-	} {
+	}
+	for _, s := range settings.crowd {
+		batches = append(batches, batch{settings: []setting{s}, jobs: r.trialJobs(crowdedFaults, min(*runs, 5))})
+	}
+	for _, b := range batches {
 		if err := r.run(ctx, b); err != nil {
 			return benchmarkPage.rescue(r.results, err)
 		}

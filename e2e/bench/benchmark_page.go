@@ -44,6 +44,20 @@ func (v benchmarkView) Downtime() table {
 	return t
 }
 
+// Crowd returns the table of the section with 10,000 connections.
+func (v benchmarkView) Crowd() table {
+	t := table{{"", "Planned move: downtime", "Planned move: connections", "Cable cut: downtime", "Cable cut: connections"}}
+	for _, s := range v.settings.crowd {
+		row := []string{benchmarkLabels[s.id]}
+		for _, f := range crowdedFaults {
+			c := v.Results.cell(s.id, f.id)
+			row = append(row, medianAndWorst(c), c.connections())
+		}
+		t = append(t, row)
+	}
+	return t
+}
+
 // Idle returns the table of idle costs. Its last row is the witness.
 func (v benchmarkView) Idle() table {
 	t := table{{"", "CPU (of one core)", "Memory", "Packets per second", "Traffic"}}

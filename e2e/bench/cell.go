@@ -59,9 +59,15 @@ func (c cell) connections() string {
 	}
 	var parts []string
 	for _, outcome := range []fate{survived, reset, hung} {
-		if runs := c.where(func(t trial) bool { return t.Connection == outcome }); len(runs) > 0 {
-			parts = append(parts, string(outcome)+c.share(runs))
+		runs := c.where(func(t trial) bool { return t.Connection == outcome })
+		if len(runs) == 0 {
+			continue
 		}
+		text := string(outcome)
+		if toldAfter := runs.medianOf(func(t trial) time.Duration { return t.ToldAfter }); toldAfter > 0 {
+			text += " after " + formatDuration(toldAfter)
+		}
+		parts = append(parts, text+c.share(runs))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -80,15 +86,19 @@ func (c cell) where(matches func(trial) bool) cell {
 
 // medianDowntime returns 0 for an empty cell, as do worstDowntime and longestTwoHolders.
 func (c cell) medianDowntime() time.Duration {
+	return c.medianOf(func(t trial) time.Duration { return t.Downtime })
+}
+
+func (c cell) medianOf(measure func(trial) time.Duration) time.Duration {
 	if len(c) == 0 {
 		return 0
 	}
-	var downtimes []time.Duration
+	var values []time.Duration
 	for _, t := range c {
-		downtimes = append(downtimes, t.Downtime)
+		values = append(values, measure(t))
 	}
-	slices.Sort(downtimes)
-	return (downtimes[(len(c)-1)/2] + downtimes[len(c)/2]) / 2
+	slices.Sort(values)
+	return (values[(len(c)-1)/2] + values[len(c)/2]) / 2
 }
 
 func (c cell) worstDowntime() (worst time.Duration) {

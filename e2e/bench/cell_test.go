@@ -29,8 +29,8 @@ func TestSummaryOfMixedRuns(t *testing.T) {
 }
 
 func TestConnections(t *testing.T) {
-	runs := cell{{Connection: hung}, {Connection: reset}, {Connection: hung}}
-	if got, want := runs.connections(), "reset (1/3), hangs (2/3)"; got != want {
+	runs := cell{{Connection: hung}, {Connection: reset, ToldAfter: time.Second}, {Connection: hung}}
+	if got, want := runs.connections(), "reset after 1.0 s (1/3), hangs (2/3)"; got != want {
 		t.Errorf("connections = %q, want %q", got, want)
 	}
 }

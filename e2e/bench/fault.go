@@ -23,6 +23,11 @@ type fault struct {
 	transient bool
 	// mustMove means that a run without downtime is no success unless the VIP has moved.
 	mustMove bool
+	// timesClients means that the pages report when waiting clients are told. The connections are then opened so early that
+	// the product can have noted them.
+	timesClients bool
+	// crowd is the number of waiting clients besides the one that every trial has.
+	crowd int
 }
 
 // action does something to a cluster. holder is the machine that served the VIP before the trial.
@@ -35,10 +40,17 @@ const (
 )
 
 var (
-	cableCut    = fault{id: "cut", title: "The holder's cable is cut", inject: cutCable}
-	cleanStop   = fault{id: "stop", title: "The daemon is stopped cleanly", inject: stopCleanly, mustMove: true}
-	plannedMove = fault{id: "move", title: "An operator moves the VIP", inject: moveVIP, mustMove: true}
+	cableCut    = fault{id: "cut", title: "The holder's cable is cut", inject: cutCable, timesClients: true}
+	cleanStop   = fault{id: "stop", title: "The daemon is stopped cleanly", inject: stopCleanly, mustMove: true, timesClients: true}
+	plannedMove = fault{id: "move", title: "An operator moves the VIP", inject: moveVIP, mustMove: true, timesClients: true}
 )
+
+// withCrowd returns a variant of a fault with 10,000 open connections.
+func (f fault) withCrowd() fault {
+	f.id += "-crowd"
+	f.crowd = 9999
+	return f
+}
 
 // The faults of the comparison, by section.
 var (

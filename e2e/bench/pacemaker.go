@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// pacemaker runs Pacemaker and Corosync with an IPaddr2 resource, and with the power fencing that its manual requires.
+// pacemaker runs Pacemaker and Corosync with an IPaddr2 resource, and with the power fencing that its manual requires. A
+// portblock resource tickles the clients. It starts after the address, so it adds no downtime.
 type pacemaker struct {
 	// tuned lowers Corosync's token timeout to 0.5 s and checks the address every second.
 	tuned bool
@@ -35,18 +36,32 @@ const pacemakerResources = `<resources>
       <nvpair id="power-hosts" name="pcmk_host_list" value="node1 node2 node3"/>
     </instance_attributes>
   </primitive>
-  <primitive id="web" class="ocf" provider="heartbeat" type="IPaddr2">
-    <instance_attributes id="web-attributes">
-      <nvpair id="web-ip" name="ip" value="%s"/>
-      <nvpair id="web-netmask" name="cidr_netmask" value="24"/>
-    </instance_attributes>
+  <group id="web">
     <meta_attributes id="web-meta">
       <nvpair id="web-stickiness" name="resource-stickiness" value="100"/>
     </meta_attributes>
-    <operations>
-      <op id="web-monitor" name="monitor" interval="%s"/>
-    </operations>
-  </primitive>
+    <primitive id="address" class="ocf" provider="heartbeat" type="IPaddr2">
+      <instance_attributes id="address-attributes">
+        <nvpair id="address-ip" name="ip" value="%[1]s"/>
+        <nvpair id="address-netmask" name="cidr_netmask" value="24"/>
+      </instance_attributes>
+      <operations>
+        <op id="address-monitor" name="monitor" interval="%[2]s"/>
+      </operations>
+    </primitive>
+    <primitive id="tickle" class="ocf" provider="heartbeat" type="portblock">
+      <instance_attributes id="tickle-attributes">
+        <nvpair id="tickle-action" name="action" value="unblock"/>
+        <nvpair id="tickle-ip" name="ip" value="%[1]s"/>
+        <nvpair id="tickle-protocol" name="protocol" value="tcp"/>
+        <nvpair id="tickle-port" name="portno" value="%[3]d"/>
+        <nvpair id="tickle-dir" name="tickle_dir" value="/run/shared"/>
+      </instance_attributes>
+      <operations>
+        <op id="tickle-monitor" name="monitor" interval="%[2]s"/>
+      </operations>
+    </primitive>
+  </group>
 </resources>
 `
 
@@ -87,7 +102,7 @@ func (p pacemaker) files(int) map[string]string {
 	return map[string]string{
 		"/etc/corosync/corosync.conf":  fmt.Sprintf(corosyncConfig, timing, nodes),
 		"/etc/corosync/authkey":        strings.Repeat("a key that is used only in the lab\n", 4),
-		"/etc/pacemaker/resources.xml": fmt.Sprintf(pacemakerResources, vip, monitor),
+		"/etc/pacemaker/resources.xml": fmt.Sprintf(pacemakerResources, vip, monitor, echoPort),
 		"/usr/sbin/fence_lab":          fenceAgent,
 	}
 }

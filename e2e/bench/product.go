@@ -45,6 +45,8 @@ type setting struct {
 	product product
 	// window is how long a fault is observed at most. It exceeds the product's failover time by a safe margin.
 	window time.Duration
+	// listingInterval is how long the product may take to note a connection that it will reset after a failover.
+	listingInterval time.Duration
 	// labs is the number of clusters that share the trials, so that slow products finish in time.
 	labs int
 	// hosts is the cluster size. 0 means three.
@@ -54,18 +56,18 @@ type setting struct {
 // comparedSettings returns the columns of the comparison. bin is the directory of vipd's programs.
 func comparedSettings(bin string) []setting {
 	return []setting{
-		{id: "vipd", product: vipd{bin: bin}, window: 3 * time.Second, labs: 1},
+		{id: "vipd", product: vipd{bin: bin}, window: 3 * time.Second, listingInterval: time.Second, labs: 1},
 		{id: "keepalived", product: keepalived{}, window: 6 * time.Second, labs: 1},
 		{id: "ucarp", product: ucarp{}, window: 6 * time.Second, labs: 1},
 		{id: "frr", product: frr{}, window: 10 * time.Second, labs: 1},
-		{id: "pacemaker", product: pacemaker{}, window: 24 * time.Second, labs: 2},
+		{id: "pacemaker", product: pacemaker{}, window: 24 * time.Second, listingInterval: 10 * time.Second, labs: 2},
 		{id: "ctdb", product: ctdb{}, window: 45 * time.Second, labs: 3},
 
-		{id: "vipd:fast", product: vipd{bin: bin, profile: "fast"}, window: 2 * time.Second, labs: 1},
+		{id: "vipd:fast", product: vipd{bin: bin, profile: "fast"}, window: 2 * time.Second, listingInterval: time.Second, labs: 1},
 		{id: "keepalived:100ms", product: keepalived{advert: 100 * time.Millisecond}, window: 2 * time.Second, labs: 1},
 		{id: "ucarp:tuned", product: ucarp{tuned: true}, window: 6 * time.Second, labs: 1},
 		{id: "frr:100ms", product: frr{advert: 100 * time.Millisecond}, window: 8 * time.Second, labs: 1},
-		{id: "pacemaker:tuned", product: pacemaker{tuned: true}, window: 12 * time.Second, labs: 1},
+		{id: "pacemaker:tuned", product: pacemaker{tuned: true}, window: 12 * time.Second, listingInterval: time.Second, labs: 1},
 		{id: "ctdb:tuned", product: ctdb{tuned: true}, window: 21 * time.Second, labs: 2},
 	}
 }

@@ -26,6 +26,8 @@ type trial struct {
 	// Moved means that more than one host served the VIP in the course of the trial.
 	Moved      bool `json:"moved,omitempty"`
 	Connection fate `json:"connection"`
+	// ToldAfter is the time from the fault until the last waiting client was reset. It is 0 unless all were.
+	ToldAfter time.Duration `json:"told_after_ns,omitempty"`
 
 	// evidence is the directory with the capture and the logs. It is empty unless there were two holders.
 	evidence string
@@ -49,11 +51,16 @@ func (c *cluster) runTrial(ctx context.Context, f fault) (trial, error) {
 			return trial{}, err
 		}
 	}
-	conn, err := dialVIP(ctx, c.lab.Client)
+	clients, err := connectClients(ctx, c.lab.Client, holder, f.crowd)
 	if err != nil {
 		return trial{}, err
 	}
-	defer conn.Close()
+	defer clients.close()
+	if f.timesClients {
+		if err := sleep(ctx, c.listingInterval); err != nil {
+			return trial{}, err
+		}
+	}
 
 	options := c.probeOptions(c.probeInterval)
 	options.LogDir = c.lab.Dir
@@ -62,7 +69,7 @@ func (c *cluster) runTrial(ctx context.Context, f fault) (trial, error) {
 	if err != nil {
 		return trial{}, err
 	}
-	err = c.injectAndObserve(ctx, p, f, holder)
+	injected, err := c.injectAndObserve(ctx, p, f, holder)
 	report, stopErr := p.Stop()
 	if err := errors.Join(err, stopErr); err != nil {
 		return trial{}, err
@@ -71,29 +78,35 @@ func (c *cluster) runTrial(ctx context.Context, f fault) (trial, error) {
 	t := evaluate(report)
 	t.Setting = c.id
 	t.Fault = f.id
-	t.Connection = fateOf(conn)
+	var told time.Time
+	t.Connection, told = clients.fate()
+	if t.Connection == reset {
+		t.ToldAfter = told.Sub(injected)
+	}
 	if t.TwoHolders > 0 {
 		t.evidence = options.EvidenceDir
 	}
 	return t, nil
 }
 
-func (c *cluster) injectAndObserve(ctx context.Context, p *probe.Probe, f fault, holder *machine) error {
+// injectAndObserve returns the time at which the fault began.
+func (c *cluster) injectAndObserve(ctx context.Context, p *probe.Probe, f fault, holder *machine) (time.Time, error) {
 	// The random delay keeps the fault out of step with the product's timers.
 	if err := sleep(ctx, holderLookback+rand.N(min(c.window/3, 5*time.Second))); err != nil {
-		return err
+		return time.Time{}, err
 	}
 	if holders := c.holders(p); len(holders) == 1 && f.prepare == nil {
 		holder = holders[0] // A very sensitive setting may have failed over without a fault.
 	}
 	p.Mark("%s: %s", holder, f.id)
+	began := time.Now()
 	if err := f.inject(ctx, c, holder); err != nil {
-		return err
+		return began, err
 	}
 	if f.transient {
-		return sleep(ctx, max(c.window/3, time.Second))
+		return began, sleep(ctx, max(c.window/3, time.Second))
 	}
-	return c.observe(ctx, p, holder, c.window)
+	return began, c.observe(ctx, p, holder, c.window)
 }
 
 // observe returns once another host has been the only holder for stablePolls, or after the timeout. Replies from the

@@ -33,11 +33,25 @@ func TestLongHAProxyGuide(t *testing.T) {
 	s.page("docs/guides/haproxy.md").follow()
 }
 
-// The guide ends by checking that the VIP leads to a primary after a switchover.
+// The guide ends by checking that the VIP leads to a primary after a switchover. The primary then crashes, and a
+// psql that waits for a query must learn of that, which would take two hours with libpq's defaults.
 func TestLongPatroniGuide(t *testing.T) {
 	s := formForGuide(t)
 	s.page("docs/guides/patroni.md").follow()
 	s.hosts[0].expect("curl -s http://192.168.1.100:8008/primary", regexp.MustCompile(`"timeline": 2`))
+
+	primary, replica, client := s.hosts[0], s.hosts[1], s.hosts[2]
+	if !strings.Contains(primary.run("ip address"), "192.168.1.100/") {
+		primary, replica = replica, primary
+	}
+	replica.expect("curl -s http://127.0.0.1:8008/replica", regexp.MustCompile(`"replication_state": "streaming"`))
+	client.run(interactiveShell + `apt install -y postgresql-client
+		systemd-run --unit=query --setenv=PGPASSWORD=change-me psql -h 192.168.1.100 -U postgres -c 'select pg_sleep(3600)'`)
+	// The holder lists its connections once per second.
+	primary.expect(`runuser -u postgres -- psql -Atc "select count(*) from pg_stat_activity `+
+		`where wait_event = 'PgSleep' and now() - query_start > '2 s'"`, regexp.MustCompile(`(?m)^1$`))
+	primary.powerOff()
+	client.expect("journalctl --unit=query", regexp.MustCompile("connection to server was lost"))
 }
 
 func TestLongMailGuide(t *testing.T) {

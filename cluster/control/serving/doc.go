@@ -4,7 +4,7 @@
 // computes what should happen without any I/O, and then executes the result:
 //
 //   - plan.go decides which addresses to claim, and which of the granted ones the node may hold.
-//   - handover.go orders the prepare script, serving, the reset of connections and the release script.
+//   - handover.go orders the prepare script, serving and the release script.
 //   - takeover.go works out what has to be written to the Raft log and the history.
 //
 // The [ConflictProbe] checks that no host outside the cluster is using an address before its first use.

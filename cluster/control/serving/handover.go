@@ -57,7 +57,6 @@ type handoverInput struct {
 // handoverActions are the effects of a step, in the order in which they must be executed.
 type handoverActions struct {
 	abort   []string        // groups whose prepare script must be killed
-	reset   []state.Holding // addresses whose TCP connections must be reset while they are still served
 	serve   []state.Holding // everything that the host should serve from now on
 	prepare []*state.Group
 	release []*state.Group
@@ -140,9 +139,6 @@ func (h *handovers) advance(in handoverInput, holding state.Holding, actions *ha
 	case p == preparing && leaving:
 		h.abort(g.Name, actions)
 	case p == serving && leaving:
-		if resetsConnections(g) {
-			actions.reset = append(actions.reset, holding)
-		}
 		h.release(g, actions)
 	case p == aborted:
 		h.release(g, actions) // undoes whatever the prepare script had done
@@ -167,7 +163,7 @@ func (h *handovers) release(g *state.Group, actions *handoverActions) {
 func (h *handovers) retains(g *state.Group) bool {
 	switch h.phases[g.Name] {
 	case serving:
-		return g.Release != nil || resetsConnections(g)
+		return g.Release != nil
 	case preparing, aborting, aborted, releasing:
 		return true
 	default:
@@ -199,10 +195,4 @@ func (h *handovers) inProgress() map[string]Handover {
 		}
 	}
 	return groups
-}
-
-// resetsConnections reports whether a planned move of a group resets TCP connections. With `guard: arp`, a host keeps
-// handling packets for the addresses after a move, so its connections can continue.
-func resetsConnections(g *state.Group) bool {
-	return !g.KeepConnections && g.Guard != state.GuardARP
 }

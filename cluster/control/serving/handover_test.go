@@ -46,42 +46,24 @@ func (s *scene) expectClaim(when string, rank int, retain bool) {
 	clustertest.Diff(s.t, "rank and retention "+when, []any{rank, retain}, []any{s.wants[0].Rank, s.wants[0].Retain})
 }
 
-var resetAndRemoveFirst = append([]string{"reset 10.0.0.1"}, removeFirst...)
-
-func TestPlannedMoveResetsConnectionsFirst(t *testing.T) {
+func TestPlannedMoveWaitsForTheNewHoldersClaim(t *testing.T) {
 	s := sceneServing(t, "10.0.0.1/24")
 	s.assign("web", "b")
 	s.expectStep("before b has claimed the address") // b may be dead
-	s.expectClaim("while serving", 1, true)          // the former holder is now the first successor
+	s.expectClaim("while serving", 1, false)         // the former holder is now the first successor
 	s.challenge()
-	s.expectStep("once b has claimed it", resetAndRemoveFirst...)
+	s.expectStep("once b has claimed it", removeFirst...)
 	s.expectClaim("after the release", 1, false)
 }
 
-func TestStopResetsConnectionsAndGivesTheAddressBack(t *testing.T) {
+func TestStopGivesTheAddressBack(t *testing.T) {
 	s := sceneServing(t, "10.0.0.1/24")
 	s.reconciler.SetStopping(true)
-	s.expectStep("at a stop", resetAndRemoveFirst...)
+	s.expectStep("at a stop", removeFirst...)
 	s.expectClaim("at a stop", promise.None, false)
 	s.reconciler.SetStopping(false)
 	s.expectStep("when the stop is called off", addFirst[1:]...)
-	s.expectClaim("when the stop is called off", promise.Chosen, true)
-}
-
-func TestGroupsThatKeepTheirConnections(t *testing.T) {
-	for name, change := range map[string]func(*state.Group){
-		"keep_connections": func(g *state.Group) { g.KeepConnections = true },
-		"guard: arp":       func(g *state.Group) { g.Guard = state.GuardARP },
-	} {
-		s := sceneServing(t, "10.0.0.1/24")
-		g := clustertest.Group("web", "10.0.0.1/24")
-		change(&g)
-		s.specify(g)
-		s.step()
-		s.expectClaim("with "+name, promise.Chosen, false)
-		s.reconciler.SetStopping(true)
-		s.expectStep("with "+name, removeFirst...)
-	}
+	s.expectClaim("when the stop is called off", promise.Chosen, false)
 }
 
 func TestHandoverWaitsForTheScripts(t *testing.T) {
@@ -91,7 +73,7 @@ func TestHandoverWaitsForTheScripts(t *testing.T) {
 		s.expectStep("after prepare", addFirst...)
 
 		s.challenge()
-		s.expectStep("before release", resetAndRemoveFirst...)
+		s.expectStep("before release", removeFirst...)
 		s.expectScript("release")
 		s.expectClaim("during release", promise.Leave, true)
 		clustertest.Diff(t, "idle during release", false, s.reconciler.IsIdle())

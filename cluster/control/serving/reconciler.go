@@ -102,8 +102,6 @@ type Options struct {
 	GuardedByAll func(view *state.State, specIndex uint64) bool
 	// LinkHealth returns the state of an interface and of the ports below it.
 	LinkHealth func(name string) bond.Health
-	// ResetConnections aborts the TCP connections of addresses, like [vip.ResetConnections].
-	ResetConnections func([]vip.Address) (int, error)
 	// RecordTakeovers adds takeovers to the cluster's history. It must not block.
 	RecordTakeovers func([]Takeover)
 	// Triggers are notified when the state, or something that one of the above returns, has changed.
@@ -380,13 +378,11 @@ func heldElsewhere(cluster health.Cluster, group string, after promise.Instant) 
 	return false
 }
 
-// execute carries out a plan. The order matters: connections are reset while their addresses are still granted and
-// served, and a release script starts only after its addresses are gone.
+// execute carries out a plan. The order matters: a release script starts only after its addresses are gone.
 func (r *Reconciler) execute(o observation, p plan, actions handoverActions) lease.Update {
 	for _, group := range actions.abort {
 		r.scripts.abort(group)
 	}
-	r.resetConnections(addressesOf(actions.reset...))
 	r.opts.Lease.Claim(p.wants(func(group string) bool { return r.handovers.retains(o.groups[group]) }))
 	update := r.opts.Server.Serve(addressesOf(actions.serve...))
 	if update.Restored {
@@ -404,20 +400,6 @@ func (r *Reconciler) execute(o observation, p plan, actions handoverActions) lea
 		r.scripts.startRelease(g, o.failsClients(g))
 	}
 	return update
-}
-
-// resetConnections resets the TCP connections of addresses that are about to be removed.
-func (r *Reconciler) resetConnections(addresses []vip.Address) {
-	if len(addresses) == 0 {
-		return
-	}
-	count, err := r.opts.ResetConnections(addresses)
-	if err != nil {
-		r.opts.Log.Warn("cannot reset TCP connections; their clients will have to time out", "error", err)
-	}
-	if count > 0 {
-		r.opts.Log.Info("reset TCP connections before releasing their address", "connections", count)
-	}
 }
 
 // recordRefusals starts a backoff for each group with an address that the kernel refused.

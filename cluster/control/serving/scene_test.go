@@ -18,7 +18,6 @@ import (
 	"vipd/cluster/internal/parttest"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
-	"vipd/vip"
 )
 
 // scene is the reconciler of node a in a cluster of a and b. It has a real gate and server on top of a fake kernel, which records
@@ -109,10 +108,6 @@ func (s *scene) start() {
 		LinkHealth: func(name string) bond.Health {
 			s.linkLookups++
 			return bond.Health{Link: cmp.Or(s.lowerLinks[name], name), Dead: s.deadLinks[name]}
-		},
-		ResetConnections: func(addresses []vip.Address) (int, error) {
-			s.recordIPs("reset", vip.IPs(addresses))
-			return 0, nil
 		},
 		RecordTakeovers: func(takeovers []Takeover) { s.takeovers = append(s.takeovers, takeovers...) },
 		StatusChanged:   statusChanged,

@@ -51,7 +51,7 @@ type Group struct {
 	// Release runs on the old holder in a planned move, after that node has stopped serving the addresses and before
 	// the new holder runs Prepare. It may be nil.
 	Release *Hook `json:"release,omitempty"`
-	// KeepConnections turns off the reset of local TCP connections before a planned move.
+	// KeepConnections turns off the reset of TCP connections after a change of the holder.
 	KeepConnections bool `json:"keep_connections,omitempty"`
 }
 

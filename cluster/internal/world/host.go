@@ -37,8 +37,9 @@ type Host struct {
 	timers        map[*timer]bool
 	addresses     []hostAddress
 	fence         *table
-	hooks         []*hookRun // the prepare and release scripts that are running
-	runtimeStore  []byte     // cleared by a boot
+	hooks         []*hookRun    // the prepare and release scripts that are running
+	sockets       []*Connection // cleared by a boot
+	runtimeStore  []byte        // cleared by a boot
 	watchers      map[chan<- struct{}]bool
 	fenceWatchers map[chan<- struct{}]bool
 	reloads       int // how many firewall reloads are holding the nftables lock
@@ -178,6 +179,7 @@ func (h *Host) PowerOff() {
 			h.on = false
 			h.addresses = nil
 			h.fence = nil
+			h.sockets = nil
 			h.runtimeStore = nil
 		})
 	}, "%s loses power", h.Name)

@@ -65,11 +65,6 @@ func (processKernel) SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcom
 	return vip.RouteOutcome{}, nil
 }
 
-// ResetConnections implements platform.Kernel.
-func (k processKernel) ResetConnections(addresses []vip.Address) (int, error) {
-	return 0, nil
-}
-
 // RemoveVirtualMACs implements platform.Kernel.
 func (processKernel) RemoveVirtualMACs() ([]string, error) { return nil, nil }
 

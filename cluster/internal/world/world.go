@@ -26,13 +26,14 @@ type World struct {
 	background sync.WaitGroup // goroutines that must end before the world does
 	scripts    sync.Map       // from path to Script
 
-	mu         sync.Mutex // guards the network, the kernels and the following fields; held only briefly
-	network    *network
-	hosts      []*Host
-	failures   []string
-	lastEvents string  // the end of the journal at the first failure
-	finalDisks []image // valid when the world has ended
-	over       bool    // no daemon may be started any more
+	mu          sync.Mutex // guards the network, the kernels and the following fields; held only briefly
+	network     *network
+	hosts       []*Host
+	connections []*Connection
+	failures    []string
+	lastEvents  string  // the end of the journal at the first failure
+	finalDisks  []image // valid when the world has ended
+	over        bool    // no daemon may be started any more
 
 	history faultHistory
 	groups  map[netip.Addr]*groupHistory

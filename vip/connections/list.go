@@ -1,0 +1,56 @@
+package connections
+
+import (
+	"encoding/binary"
+	"iter"
+	"net/netip"
+	"slices"
+)
+
+// List is the TCP connections of one local address, in a compact form that is also their wire format. Each record has
+// the local port, the peer's port and the peer's address, in network byte order: 8 bytes for IPv4, and 20 for IPv6.
+type List struct {
+	Local   netip.Addr `json:"local"`
+	Records []byte     `json:"records,omitempty"`
+}
+
+// portsSize is the size of the two ports at the start of a record.
+const portsSize = 4
+
+func (l List) recordSize() int { return portsSize + l.Local.BitLen()/8 }
+
+// IsValid reports whether the list has a local address and consists of whole records.
+func (l List) IsValid() bool { return l.Local.IsValid() && len(l.Records)%l.recordSize() == 0 }
+
+// Len returns the number of connections.
+func (l List) Len() int { return len(l.Records) / l.recordSize() }
+
+// Add appends a connection. The peer must be of the same family as the local address.
+func (l *List) Add(localPort uint16, peer netip.AddrPort) {
+	l.Records = binary.BigEndian.AppendUint16(l.Records, localPort)
+	l.Records = binary.BigEndian.AppendUint16(l.Records, peer.Port())
+	l.Records = append(l.Records, peer.Addr().AsSlice()...)
+}
+
+// All iterates over the local port and the peer of each connection. The list must be valid.
+func (l List) All() iter.Seq2[uint16, netip.AddrPort] {
+	return func(yield func(uint16, netip.AddrPort) bool) {
+		for record := range slices.Chunk(l.Records, l.recordSize()) {
+			peer, _ := netip.AddrFromSlice(record[portsSize:])
+			if !yield(binary.BigEndian.Uint16(record), netip.AddrPortFrom(peer, binary.BigEndian.Uint16(record[2:]))) {
+				return
+			}
+		}
+	}
+}
+
+// Split returns the list in parts of at most n connections. An empty list has one empty part.
+func (l List) Split(n int) (parts []List) {
+	if len(l.Records) == 0 {
+		return []List{l}
+	}
+	for records := range slices.Chunk(l.Records, n*l.recordSize()) {
+		parts = append(parts, List{Local: l.Local, Records: records})
+	}
+	return parts
+}

@@ -1,0 +1,139 @@
+package connections
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
+
+	"vipd/vip"
+)
+
+const (
+	ticklesPerBurst = 32
+
+	// sendBuffer has room for the segments that wait for neighbour discovery, which takes seconds if a peer is gone.
+	sendBuffer = 4 << 20
+
+	tcpHeaderSize = 20
+	flagSYN       = 0x02
+	flagACK       = 0x10
+)
+
+// tickleFlags has the flags of the two segments that each peer gets. A stateful firewall drops most bare ACKs with a wrong
+// sequence number, but passes a SYN+ACK. That is not enough either: the host's own firewall may accept only a SYN as new,
+// and a client may limit its replies to SYNs (RFC 5961, section 7).
+var tickleFlags = [...]byte{flagACK, flagSYN | flagACK}
+
+// Tickle sends a tickle to the peer of each connection in a list. The local address must be on the named interface. The
+// segments pass the host's packet filter like any others. Tickle needs CAP_NET_RAW and CAP_NET_ADMIN.
+//
+// A segment that cannot be sent is not an error, because a peer may be unreachable. Any segment can get lost, and Linux
+// answers only one per connection in 500 ms, so the caller should repeat the call after a longer pause.
+func Tickle(ctx context.Context, interfaceName string, list List) error {
+	link, err := netlink.LinkByName(interfaceName)
+	if err != nil {
+		return fmt.Errorf("find interface %s: %w", interfaceName, err)
+	}
+	fd, err := openSender(list.Local, link)
+	if err != nil {
+		return fmt.Errorf("open a raw socket on %s: %w", list.Local, err)
+	}
+	defer unix.Close(fd)
+
+	pace := pacer{perBurst: ticklesPerBurst}
+	for port, peer := range list.All() {
+		to := socketAddress(peer.Addr(), link)
+		for _, flags := range tickleFlags {
+			_ = unix.Sendto(fd, segment(netip.AddrPortFrom(list.Local, port), peer, flags), unix.MSG_DONTWAIT, to)
+		}
+		if err := pace.step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// openSender opens a raw TCP socket that sends from a local address and receives nothing.
+func openSender(local netip.Addr, link netlink.Link) (int, error) {
+	family := unix.AF_INET6
+	if local.Is4() {
+		family = unix.AF_INET
+	}
+	fd, err := unix.Socket(family, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_TCP)
+	if err != nil {
+		return 0, err
+	}
+	if err := configureSender(fd, local, link); err != nil {
+		unix.Close(fd)
+		return 0, err
+	}
+	return fd, nil
+}
+
+func configureSender(fd int, local netip.Addr, link netlink.Link) error {
+	if err := vip.SetFilter(fd, []bpf.Instruction{bpf.RetConstant{Val: 0}}); err != nil {
+		return err
+	}
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, sendBuffer) // A user namespace may not do this.
+	if vrf := vrfOf(link); vrf != "" {
+		if err := unix.BindToDevice(fd, vrf); err != nil {
+			return err
+		}
+	}
+	return unix.Bind(fd, socketAddress(local, link))
+}
+
+// vrfOf returns the name of the VRF that an interface is or belongs to, or "".
+func vrfOf(link netlink.Link) string {
+	if index := link.Attrs().MasterIndex; index != 0 {
+		if master, err := netlink.LinkByIndex(index); err == nil {
+			link = master
+		}
+	}
+	if vrf, ok := link.(*netlink.Vrf); ok {
+		return vrf.Name
+	}
+	return ""
+}
+
+// socketAddress converts an IP address. The kernel uses the interface only for link-local IPv6 addresses.
+func socketAddress(ip netip.Addr, link netlink.Link) unix.Sockaddr {
+	if ip.Is4() {
+		return &unix.SockaddrInet4{Addr: ip.As4()}
+	}
+	return &unix.SockaddrInet6{Addr: ip.As16(), ZoneId: uint32(link.Attrs().Index)}
+}
+
+// segment returns a TCP header whose sequence and acknowledgement numbers are zero (RFC 9293, section 3.1).
+func segment(from, to netip.AddrPort, flags byte) []byte {
+	header := make([]byte, tcpHeaderSize)
+	binary.BigEndian.PutUint16(header[0:], from.Port())
+	binary.BigEndian.PutUint16(header[2:], to.Port())
+	header[12] = tcpHeaderSize / 4 << 4
+	header[13] = flags
+	binary.BigEndian.PutUint16(header[14:], 0xffff) // the window
+
+	// The pseudo-headers of IPv4 and IPv6 differ only in fields of zeros, which do not change the sum.
+	protocolAndLength := []byte{0, unix.IPPROTO_TCP, 0, tcpHeaderSize}
+	summed := slices.Concat(from.Addr().AsSlice(), to.Addr().AsSlice(), protocolAndLength, header)
+	binary.BigEndian.PutUint16(header[16:], checksum(summed))
+	return header
+}
+
+// checksum returns the Internet checksum of an even number of bytes (RFC 1071).
+func checksum(data []byte) uint16 {
+	var sum uint32
+	for word := range slices.Chunk(data, 2) {
+		sum += uint32(binary.BigEndian.Uint16(word))
+	}
+	for sum > 0xffff {
+		sum = sum>>16 + sum&0xffff
+	}
+	return ^uint16(sum)
+}
