@@ -165,8 +165,10 @@ func conflictFilter(addrs []netip.Addr, ipv6 bool) []bpf.Instruction {
 	program := []bpf.Instruction{bpf.LoadAbsolute{Off: 28, Size: 4}}
 	if ipv6 {
 		program = []bpf.Instruction{
-			bpf.LoadAbsolute{Off: network + 40, Size: 1},
-			bpf.JumpIf{Cond: bpf.JumpEqual, Val: neighbourAdvertisement, SkipTrue: 1},
+			bpf.LoadAbsolute{Off: network + 6, Size: 2}, // the next header and the hop limit
+			bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_ICMPV6<<8 | onLinkHopLimit, SkipTrue: 2},
+			bpf.LoadAbsolute{Off: network + 40, Size: 2}, // the type and the code
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: neighbourAdvertisement << 8, SkipTrue: 1},
 			bpf.RetConstant{Val: 0},
 			bpf.LoadAbsolute{Off: network + 40 + 8 + 12, Size: 4},
 		}

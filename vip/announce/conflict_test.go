@@ -1,6 +1,7 @@
 package announce
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/mdlayher/packet"
 	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
 	"vipd/vip/internal/nstest"
@@ -137,6 +139,46 @@ func TestHolderDefendsItsAddress(t *testing.T) {
 	expectNothing(t, p)
 	if got := a.Conflicts(); len(got) != 1 {
 		t.Errorf("Conflicts after Stop = %v, want one", got)
+	}
+}
+
+// A router lowers the hop limit, so an attacker behind one cannot claim an address (RFC 4861 section 7.1.2).
+func TestAdvertisementFromBehindARouterIsIgnored(t *testing.T) {
+	p, _ := newTap(t)
+	claimed, control := netip.MustParseAddr("fd00::1"), netip.MustParseAddr("fd00::2")
+	nstest.IP(t, "address add fd00::9/64 dev eth0 nodad")
+	conflicts, err := openListener(true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conflicts.file.Close()
+	probes, err := listenOn("eth0", unix.ETH_P_ALL, resolutionFilter)
+	if err := errors.Join(err, conflicts.setAddresses([]netip.Addr{claimed, control})); err != nil {
+		t.Fatal(err)
+	}
+	defer probes.Close()
+
+	const hopLimitAt = 14 + 7
+	for _, ip := range []netip.Addr{claimed, control} {
+		frame, err := otherHost.frame(ip, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if ip == claimed {
+			frame[hopLimitAt]--
+		}
+		if _, err := p.conn.WriteTo(frame, &packet.Addr{HardwareAddr: net.HardwareAddr(frame[:6])}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_ = conflicts.file.SetReadDeadline(time.Now().Add(waitTimeout))
+	if first, err := conflicts.next(); first.ip != control {
+		t.Errorf("the first conflict is about %v (error %v), want %v", first.ip, err, control)
+	}
+	for frame := range probes.queued() {
+		if ip, _, _ := parseAddressUse(frame); ip == claimed {
+			t.Errorf("a probe takes %v for used", ip)
+		}
 	}
 }
 

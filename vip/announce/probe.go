@@ -106,18 +106,22 @@ const (
 	neighbourAdvertisement = 136
 )
 
-// resolutionFilter accepts the ARP packets, neighbour solicitations and advertisements of other hosts.
+// onLinkHopLimit proves that a packet has not crossed a router. Neighbour discovery requires it, and a code of 0 (RFC 4861
+// sections 7.1.1 and 7.1.2).
+const onLinkHopLimit = 255
+
+// resolutionFilter accepts the ARP packets, and the valid neighbour solicitations and advertisements, of other hosts.
 var resolutionFilter = []bpf.Instruction{
 	bpf.LoadExtension{Num: bpf.ExtType},
 	bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.PACKET_OUTGOING, SkipTrue: 9}, // drop
 	bpf.LoadExtension{Num: bpf.ExtProto},
 	bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.ETH_P_ARP, SkipTrue: 6},     // accept
 	bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.ETH_P_IPV6, SkipTrue: 6}, // drop
-	bpf.LoadAbsolute{Off: 14 + 6, Size: 1},                                // next header
-	bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_ICMPV6, SkipTrue: 4},
-	bpf.LoadAbsolute{Off: icmpv6At, Size: 1},
-	bpf.JumpIf{Cond: bpf.JumpEqual, Val: neighbourSolicitation, SkipTrue: 1},
-	bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: neighbourAdvertisement, SkipTrue: 1},
+	bpf.LoadAbsolute{Off: 14 + 6, Size: 2},                                // the next header and the hop limit
+	bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_ICMPV6<<8 | onLinkHopLimit, SkipTrue: 4},
+	bpf.LoadAbsolute{Off: icmpv6At, Size: 2}, // the type and the code
+	bpf.JumpIf{Cond: bpf.JumpEqual, Val: neighbourSolicitation << 8, SkipTrue: 1},
+	bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: neighbourAdvertisement << 8, SkipTrue: 1},
 	bpf.RetConstant{Val: 256},
 	bpf.RetConstant{Val: 0},
 }
