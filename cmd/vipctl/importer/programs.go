@@ -48,10 +48,10 @@ func (m *merger) separateWrappers() {
 	}
 }
 
-// Directories that do not belong in script_dirs: those that contain every system program, and those that users other
+// Directories that do not belong in script_dirs: those that contain programs for all purposes, and those that users other
 // than root can write to.
 var (
-	unsuitable = regexp.MustCompile(`^/$|^(/usr)?/s?bin$|^/root(/|$)`)
+	unsuitable = regexp.MustCompile(`^/(etc|opt|srv|var|usr(/local)?(/lib|/libexec|/share)?)?$|/s?bin$|^/root(/|$)`)
 	insecure   = regexp.MustCompile(`^/(home|tmp|var/tmp|dev/shm|run/(user|lock))(/|$)`)
 )
 
