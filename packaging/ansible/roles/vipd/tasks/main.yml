@@ -13,6 +13,7 @@
 - name: Form the cluster
   ansible.builtin.import_tasks: cluster.yml
 
+# The specification may contain passwords, and Ansible would write them to the host's syslog.
 - name: Apply the specification
   ansible.builtin.command:
     cmd: vipctl apply -f - -o json {{ '--dry-run' if ansible_check_mode else '' }}
@@ -23,3 +24,12 @@
   check_mode: false
   register: vipd_applied
   changed_when: vipd_applied.rc == 0 and (vipd_applied.stdout | from_json).diff.changed
+  failed_when: false
+  no_log: true
+
+# no_log above would hide the error.
+- name: Report why the specification was not applied
+  ansible.builtin.fail:
+    msg: "{{ vipd_applied.stderr }}"
+  when: vipd_applied.rc | default(0) != 0
+  run_once: true

@@ -8,7 +8,7 @@
     group: vipd
     mode: "0640"
     validate: vipd --check --config %s
-  register: vipd_written
+  diff: false  # The node file may contain passwords.
 
 - name: Enable and start the daemon
   ansible.builtin.systemd:
@@ -16,10 +16,10 @@
     enabled: true
     state: started
 
-# The result also lists the changes that need a restart.
+# The result also lists the changes that need a restart. An earlier run may have failed before that restart, so the daemon
+# is asked even if the file has not changed.
 - name: Reload the node file
   ansible.builtin.command: vipctl reload -o json
-  when: vipd_written is changed
   register: vipd_reloaded
   changed_when: vipd_reloaded.rc == 0 and (vipd_reloaded.stdout | from_json).changes | length > 0
 
