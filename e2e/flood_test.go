@@ -72,7 +72,7 @@ func TestLongFloodOnTheServiceNetwork(t *testing.T) {
 }
 
 // A local user who may only read the status floods the API socket of a holder that needs every vote.
-func TestLongFloodOnTheSocket(t *testing.T) {
+func TestFloodOnTheSocket(t *testing.T) {
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: 2, Config: "socket_mode: '0666'\n"}))
 	s.awaitHealthy()
 	s.apply(web)
@@ -82,6 +82,7 @@ func TestLongFloodOnTheSocket(t *testing.T) {
 	s.withstand(holder, "listener=socket",
 		floodSocket(holder, complete("apply", groups(340_000))),
 		floodSocket(holder, complete("apply", groups(16_000))),
+		floodSocket(holder, complete("apply", groups(4000))),
 		floodSocket(holder, httpRequest("events", 1<<20, strings.Repeat(" ", 1<<20-1))),
 		floodSocket(holder, complete("status", "{}")),
 		floodSocket(holder, complete("leave", "{}")),

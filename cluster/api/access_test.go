@@ -222,6 +222,22 @@ func TestConnectionsAreBounded(t *testing.T) {
 	diff(t, "source of a connection", "user 7", userConn{caller: Caller{UID: 7}}.RemoteAddr().String())
 }
 
+func TestReadOnlyConnectionsAreBounded(t *testing.T) {
+	socket, _ := serveToAllUsers(t, Access{OnlyUser: id(uint32(os.Geteuid()))})
+	var open []net.Conn
+	for range maxReadOnlyConnections + 1 {
+		conn, err := net.Dial("unix", socket)
+		check(t, err)
+		defer conn.Close()
+		open = append(open, conn)
+	}
+	// The server would close an idle connection too, but only after requestTimeout.
+	check(t, open[0].SetReadDeadline(time.Now().Add(requestTimeout/2)))
+	if _, err := open[0].Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("the oldest connection: %v", err)
+	}
+}
+
 // If a client does not read its response, its connection is closed. Others are not affected.
 func TestClientThatDoesNotRead(t *testing.T) {
 	t.Parallel()

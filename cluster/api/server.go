@@ -32,7 +32,12 @@ func Serve(ctx context.Context, l net.Listener, h Handlers, access Access, log *
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
-			return context.WithValue(ctx, callerKey{}, conn.(limitedConn).caller)
+			// net/http does not notice a closed connection while a request's body is unread. The handlers of displaced
+			// connections would pile up in the queue for large requests.
+			user := conn.(limitedConn)
+			ctx, cancel := context.WithCancel(ctx)
+			context.AfterFunc(user.open, cancel)
+			return context.WithValue(ctx, callerKey{}, user.caller)
 		},
 	}
 	var shutdown sync.WaitGroup
@@ -144,7 +149,8 @@ func (s *server) handle(resp *response, r *http.Request, verb string) (any, erro
 		if err := slots.acquire(ctx); err != nil {
 			return nil, err
 		}
-		defer slots.release()
+		began := time.Now()
+		defer func() { slots.releaseAfter(restAfter(time.Since(began), readOnly)) }()
 	}
 	request, err := s.handlers[verb].decode(body)
 	if err != nil {
@@ -154,6 +160,15 @@ func (s *server) handle(resp *response, r *http.Request, verb string) (any, erro
 		return reject(s.access.permissionError(caller))
 	}
 	return s.execute(ctx, resp, verb, request, readOnly)
+}
+
+// restAfter returns how long a semaphore stays taken after a request. The daemon runs at real-time priority, so each
+// slot gives read-only callers only a tenth of a CPU.
+func restAfter(took time.Duration, readOnly bool) time.Duration {
+	if !readOnly {
+		return 0
+	}
+	return min(9*took, time.Second)
 }
 
 // semaphoreFor returns the semaphore that a request has to acquire, or nil if the request is not limited.
@@ -205,6 +220,9 @@ func readBody(w http.ResponseWriter, r *http.Request, readOnly bool) ([]byte, er
 		_, err := io.CopyN(&data, body, 1<<20)
 		if errors.Is(err, io.EOF) {
 			_ = controller.SetReadDeadline(time.Time{})
+			if readOnly && bytes.Count(data.Bytes(), []byte("{")) > maxReadOnlyObjects {
+				return nil, errTooManyObjects
+			}
 			return data.Bytes(), nil
 		}
 		if err != nil {
@@ -226,3 +244,5 @@ func (s semaphore) acquire(ctx context.Context) error {
 }
 
 func (s semaphore) release() { <-s }
+
+func (s semaphore) releaseAfter(d time.Duration) { time.AfterFunc(d, s.release) }

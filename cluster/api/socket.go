@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -17,6 +18,7 @@ import (
 const (
 	maxConnections         = 256 // of callers that may send commands
 	maxReadOnlyConnections = 64  // of all other callers together
+	readOnlyConnectionRate = 100 // new connections per second of one such caller
 	maxHeaderBytes         = 16 << 10
 
 	requestTimeout = 5 * time.Second // to receive a request, or each MiB of a large one
@@ -30,6 +32,13 @@ const (
 	maxReadOnlyRequest = 1 << 20
 	maxSmallRequest    = 4 << 10 // Larger requests of read-only callers are read one at a time, once a second.
 )
+
+// maxReadOnlyObjects limits the JSON objects in the request of a read-only caller. The size alone does not bound memory,
+// because the two bytes "{}" decode to a group of several hundred.
+const maxReadOnlyObjects = 4096
+
+var errTooManyObjects = fmt.Errorf("%w: with read-only access, the limit is %d groups, addresses and checks together; "+
+	"run vipctl as root", spec.ErrTooLarge, maxReadOnlyObjects)
 
 // Listen opens the daemon's socket. It replaces a stale socket, but fails if another daemon is listening on it.
 func Listen(path string, access Access) (net.Listener, error) {
@@ -56,25 +65,30 @@ func Listen(path string, access Access) (net.Listener, error) {
 	return l, nil
 }
 
-var errWrongUser = errors.New("this socket is reserved for another user")
+var (
+	errWrongUser = errors.New("this socket is reserved for another user")
+	errTooFast   = errors.New("too many new connections")
+)
 
 // userListener identifies the user of each connection to a unix socket, and limits the number of connections. Callers
 // that may send commands have their own limit, so read-only callers cannot displace them.
 type userListener struct {
 	net.Listener
-	access     Access
-	rejections *platform.RejectionLog
-	privileged *platform.ConnectionLimiter
-	readOnly   *platform.ConnectionLimiter
+	access       Access
+	rejections   *platform.RejectionLog
+	privileged   *platform.ConnectionLimiter
+	readOnly     *platform.ConnectionLimiter
+	readOnlyRate *platform.RateLimiter
 }
 
 func newUserListener(l net.Listener, access Access, rejections *platform.RejectionLog) userListener {
 	return userListener{
-		Listener:   l,
-		access:     access,
-		rejections: rejections,
-		privileged: platform.NewConnectionLimiter(maxConnections, rejections),
-		readOnly:   platform.NewConnectionLimiter(maxReadOnlyConnections, rejections),
+		Listener:     l,
+		access:       access,
+		rejections:   rejections,
+		privileged:   platform.NewConnectionLimiter(maxConnections, rejections),
+		readOnly:     platform.NewConnectionLimiter(maxReadOnlyConnections, rejections),
+		readOnlyRate: platform.NewRateLimiter(readOnlyConnectionRate),
 	}
 }
 
@@ -99,8 +113,13 @@ func (l userListener) Accept() (net.Conn, error) {
 		limiter := l.readOnly
 		if l.access.mayCommand(caller) {
 			limiter = l.privileged
+		} else if !l.readOnlyRate.Admit(caller.source(), time.Now()) {
+			conn.Close()
+			l.rejections.Add(caller.source(), errTooFast)
+			continue
 		}
 		user := userConn{UnixConn: unixConn, caller: caller}
+		user.open, user.markClosed = context.WithCancel(context.Background())
 		return limitedConn{userConn: user, release: limiter.Add(user)}, nil
 	}
 }
@@ -108,7 +127,15 @@ func (l userListener) Accept() (net.Conn, error) {
 // userConn is a connection whose remote address names its user, so that a ConnectionLimiter counts by user.
 type userConn struct {
 	*net.UnixConn
-	caller Caller
+	caller     Caller
+	open       context.Context // ends with Close
+	markClosed context.CancelFunc
+}
+
+// Close implements net.Conn.
+func (c userConn) Close() error {
+	c.markClosed()
+	return c.UnixConn.Close()
 }
 
 // RemoteAddr implements net.Conn.
