@@ -190,7 +190,7 @@ func (n *Node) joinListed(
 // applyFirstSpec applies the node file's specification if the cluster has none yet.
 func (n *Node) applyFirstSpec(ctx context.Context, m *wiring.Member) (waits string, err error) {
 	view := m.View()
-	if view.SpecIndex != 0 || m.Me(view) == nil {
+	if view.SpecIndex != 0 || view.Rejected != "" || m.Me(view) == nil {
 		return "", nil
 	}
 	c, err := n.options.Bootstrap(ctx)

@@ -17,7 +17,7 @@ func (n *Node) Leave(ctx context.Context, r api.LeaveRequest, progress api.Progr
 		return api.None{}, errors.New("this node cannot leave its cluster while it waits for " + w.For)
 	}
 	if m == nil {
-		return api.None{}, errors.Join(n.forgetCluster(), n.removeFence())
+		return api.None{}, n.forgetEverything()
 	}
 	if !r.Force {
 		if err := checkNoForeignAddresses(m); err != nil {
@@ -27,7 +27,12 @@ func (n *Node) Leave(ctx context.Context, r api.LeaveRequest, progress api.Progr
 	if err := n.deregister(ctx, m, r.Force, progress); err != nil {
 		return api.None{}, err
 	}
-	return api.None{}, errors.Join(n.options.Dir.SetLeft(true), n.forgetCluster(), n.removeFence())
+	return api.None{}, errors.Join(n.options.Dir.SetLeft(true), n.forgetEverything())
+}
+
+// forgetEverything stops the member, and removes all that this host has of its cluster.
+func (n *Node) forgetEverything() error {
+	return errors.Join(n.forgetCluster(), n.options.Dir.ForgetSpecification(), n.removeFence())
 }
 
 // checkNoForeignAddresses fails if another program has added a virtual IP to this host. Only the fence keeps the host

@@ -31,6 +31,7 @@ func (n *Node) Member() (*admin.Member, error) {
 		Clock:     m.Clock,
 		Replica:   m.Raft,
 		Proposer:  m.Proposer,
+		Signer:    m.Signer,
 		Health:    m.Control.Health,
 		Nodes:     m.Control.Nodes,
 		Keyring:   m.Keyring,

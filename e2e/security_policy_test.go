@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Every "cannot" in the threat model names a test, and every named test exists.
+// Every "cannot" in the threat model names a test, and `make test` runs every named test.
 func TestThreatModelNamesItsTests(t *testing.T) {
 	t.Parallel()
 	repository := os.DirFS("..")
@@ -47,6 +47,9 @@ func TestThreatModelNamesItsTests(t *testing.T) {
 		for _, name := range names {
 			if !bytes.Contains(sources, []byte("func "+name+"(")) {
 				t.Errorf("SECURITY.md names %s, which does not exist", name)
+			}
+			if strings.HasPrefix(name, "TestLong") {
+				t.Errorf("SECURITY.md names %s, which `make test` does not run", name)
 			}
 		}
 	}

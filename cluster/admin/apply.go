@@ -55,7 +55,8 @@ func (h handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 		}, nil
 	}
 	result := api.ApplyResult{Diff: spec.Compare(spec.Of(view), next), DryRun: r.DryRun}
-	if !result.Diff.Changed {
+	// While this host rejects the specification in the log, the diff is against the one that it has kept.
+	if !result.Diff.Changed && view.Rejected == "" {
 		return result, nil
 	}
 	if r.Revision != nil && *r.Revision != view.SpecIndex {
@@ -78,8 +79,7 @@ func (h handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 		return result, nil
 	}
 	progress("committing the specification")
-	set := &state.SetGroups{Revision: r.Revision, Groups: next.Groups, Checks: next.Checks}
-	err := h.Proposer.Commit(ctx, state.Command{SetGroups: set})
+	err := h.Signer.SetGroups(ctx, state.SetGroups{Revision: r.Revision, Groups: next.Groups, Checks: next.Checks})
 	if errors.Is(err, state.ErrSpecChanged) {
 		err = revisionConflict(*r.Revision, h.Replica.View())
 	}

@@ -60,14 +60,14 @@ func (h handler) Restore(ctx context.Context, r api.RestoreRequest, progress api
 		return result, nil
 	}
 	progress("committing the backup")
-	restore := &state.Restore{
+	restore := state.Restore{
 		Groups:         next.Groups,
 		Checks:         next.Checks,
 		Profile:        r.Backup.Profile,
 		LastGeneration: r.Backup.LastGeneration,
 		Voting:         result.Voting,
 	}
-	if err := h.Proposer.Commit(ctx, state.Command{Restore: restore}); err != nil {
+	if err := h.Signer.Restore(ctx, restore); err != nil {
 		return result, err
 	}
 	progress("waiting until the groups are placed")

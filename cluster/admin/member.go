@@ -13,6 +13,7 @@ import (
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/rotation"
+	"vipd/cluster/core/signing"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/platform"
@@ -28,6 +29,7 @@ type Member struct {
 	Clock     platform.Clock
 	Replica   consensus.Replica
 	Proposer  *proposer.Proposer
+	Signer    *signing.Signer
 	Health    *health.Store
 	Nodes     leader.Nodes
 	Keyring   *trust.Keyring

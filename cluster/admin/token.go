@@ -29,11 +29,12 @@ func (h handler) Token(ctx context.Context, r api.TokenRequest, progress api.Pro
 		return api.TokenText{Token: token.String()}, nil
 	}
 
-	token.Ticket = trust.NewTicket(secret)
+	ttl := cmp.Or(r.TTL, state.DefaultTokenTTL)
+	token.Ticket = trust.NewTicket(secret, time.Now().Add(ttl))
 	create := &state.CreateToken{
 		ID:   fmt.Sprintf("%08x", rand.Uint32()),
 		Hash: secret.TicketHash(token.Ticket.Key[:], r.Witness),
-		TTL:  cmp.Or(r.TTL, state.DefaultTokenTTL),
+		TTL:  ttl,
 		Once: !r.Reusable,
 	}
 	commitCtx, cancel := context.WithTimeout(ctx, tokenLeaderTimeout)
@@ -71,8 +72,12 @@ func (h handler) TokenList(context.Context, api.TokenListRequest, api.Progress) 
 
 // TokenRevoke invalidates a token. Nodes that have joined with it remain members.
 func (h handler) TokenRevoke(ctx context.Context, r api.TokenRevokeRequest, _ api.Progress) (api.None, error) {
-	if _, ok := findToken(h.Replica.View(), r.ID); !ok {
+	token, ok := findToken(h.Replica.View(), r.ID)
+	if !ok {
 		return api.None{}, fmt.Errorf("%s: no such token; `vipctl token list` lists them", r.ID)
+	}
+	if err := h.Signer.SpendToken(ctx, token.Hash); err != nil {
+		return api.None{}, err
 	}
 	return api.None{}, h.Proposer.Commit(ctx, state.Command{SetToken: &state.SetToken{Revoke: r.ID}})
 }

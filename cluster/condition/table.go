@@ -9,6 +9,7 @@ const (
 	DroppedByRecovery Code = "dropped_by_recovery"
 	NodeRemoved       Code = "node_removed"
 	DuplicateNode     Code = "duplicate_node"
+	SpecRejected      Code = "specification_rejected"
 	NoQuorum          Code = "no_quorum"
 	VRRPFallback      Code = "vrrp_fallback"
 	CatchingUp        Code = "catching_up"
@@ -132,6 +133,12 @@ var table = []Definition{
 		Message: "Another process is running under the name {node}",
 		Remedy: "If the host was cloned, stop vipd on the clone and delete its data directory. Then restart vipd " +
 			"on {node}.",
+	},
+	{
+		Code: SpecRejected, Severity: Critical,
+		Message: "{node} has rejected the cluster's specification, and keeps the last good one",
+		Remedy: "A witness may be compromised. Disconnect it and run `vipctl evict` for it; see SECURITY.md. If disks " +
+			"were rolled back instead, run `vipctl get | vipctl apply -f -` on {node}.",
 	},
 	{
 		Code: NoQuorum, Severity: Critical,

@@ -27,6 +27,7 @@ import (
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/rotation"
+	"vipd/cluster/core/signing"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/loop"
@@ -59,6 +60,8 @@ type Core struct {
 	Raft       *consensus.Node
 	Proposer   *proposer.Proposer
 	Progress   *progress.Tracker
+	Signer     *signing.Signer
+	verifier   *signing.Verifier
 	disk       *diskMonitor
 	leadership *consensus.Leadership
 
@@ -167,8 +170,11 @@ func (c *Core) openLog() {
 		By:       c.options.By,
 		Check:    c.configuration.CheckCommand,
 	}
+	c.Signer = &signing.Signer{
+		OriginalID: membership.OriginalID(c.Identity.ClusterID), Keyring: c.Keyring, Proposer: c.Proposer,
+	}
 	c.Rotator = rotation.NewRotator(rotation.Options{
-		Log: c.Log, Keyring: c.Keyring, Proposer: c.Proposer, Progress: c.Progress,
+		Log: c.Log, Keyring: c.Keyring, Proposer: c.Proposer, Signer: c.Signer, Progress: c.Progress,
 	})
 	c.leadership = consensus.NewLeadership(c.Raft, c.configuration.Lead, c.Proposer.RaiseVersion, c.Rotator.Lead)
 	c.disk = &diskMonitor{log: c.Log, stores: c.Stores, isLeader: c.Raft.Leads}
@@ -232,7 +238,7 @@ func (c *Core) openMembership() {
 		Proposer: c.Proposer,
 	}
 	c.admitter = &membership.Admitter{Proposer: c.Proposer, Progress: c.Progress}
-	c.mux.ServeTickets(membership.NewTokenServer(c.Log, c.Proposer, c.Keyring).Serve)
+	c.mux.ServeTickets(membership.NewTokenServer(c.Log, c.Proposer, c.Signer, c.Keyring).Serve)
 	self := c.options.Node(c.Self.DataDirID)
 	self.Wanted = state.Role(c.Identity.Role)
 	c.Joiner = membership.NewJoiner(membership.JoinerOptions{
@@ -274,7 +280,7 @@ func (c *Core) Run(ctx context.Context) error {
 		c.mux.Run, c.serveCalls, c.Peers.Run, c.Progress.Run, c.Rotator.Run,
 		c.Membership.VerifyAtStartup, c.maintainMembership, c.watchSuccessors,
 		// The log.
-		c.leadership.Run, c.configuration.Run, c.watchDisk, c.rememberSpec,
+		c.leadership.Run, c.configuration.Run, c.watchDisk, c.rememberSpec, c.verifier.Run,
 		// The lease.
 		c.Lease.Run, c.registrar.Run, c.server.Run, c.announcer.Run, c.watchFence, c.host.StoreGuard,
 	)

@@ -12,6 +12,7 @@ import (
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/membership"
 	"vipd/cluster/core/mesh"
+	"vipd/cluster/core/signing"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 )
@@ -105,6 +106,14 @@ func (c *Core) openRaft() (err error) {
 		Credentials:     c.Keyring.Credentials,
 		InConfiguration: c.inConfiguration,
 	}
+	c.verifier = signing.NewVerifier(signing.VerifierOptions{
+		Self:       c.Self,
+		Cluster:    c.Identity.ClusterID,
+		OriginalID: membership.OriginalID(c.Identity.ClusterID),
+		Keyring:    c.Keyring,
+		Dir:        c.options.Dir,
+		Log:        c.Log,
+	})
 	o := consensus.Options{
 		Name:      c.Self.Node,
 		DataDirID: c.Self.DataDirID,
@@ -117,6 +126,7 @@ func (c *Core) openRaft() (err error) {
 		Logger:    c.Log,
 		Fatal:     c.Fatal,
 		LogBytes:  c.options.LogBytes,
+		Verify:    c.verifier.Verify,
 	}
 	if !c.hadState && c.initProfile != nil {
 		first := state.Command{At: time.Now(), By: c.Identity.RequestedBy, Init: &state.Init{

@@ -45,8 +45,13 @@ type Packets interface {
 	Receive(buffer []byte) (n int, from netip.AddrPort, err error)
 	// Send sends a packet. It fails if the send buffer is full.
 	Send(packet []byte, to netip.AddrPort) error
+	// AcceptOnly makes the kernel drop all packets that do not begin with one of the tags, before it queues them.
+	AcceptOnly(tags []Tag) error
 	Close() error
 }
+
+// Tag is the first bytes of a packet.
+type Tag [8]byte
 
 // SendTimeout is how long data on a dialed connection may stay unacknowledged before the connection fails
 // (TCP_USER_TIMEOUT). TCP would otherwise back off exponentially, and a peer that returns would get nothing for

@@ -7,31 +7,37 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// maxSources bounds the memory of a RateLimiter. With more sources, all per-source budgets start afresh.
+// maxSources bounds the memory of a RateLimiter. With more sources, it forgets them all; the total still applies.
 const maxSources = 256
 
-// RateLimiter limits the attempts of unauthenticated peers, both per source and in total. It is safe for concurrent
-// use.
+// RateLimiter limits the attempts of unauthenticated peers, both per source and in total. An attempt is charged before
+// it causes any work, and refunded once the peer has authenticated. It is safe for concurrent use.
 type RateLimiter struct {
 	perSecond float64
 
-	mu      sync.Mutex
-	sources map[string]*rate.Limiter
-	total   *rate.Limiter
+	mu            sync.Mutex
+	sources       map[string]*rate.Limiter
+	authenticated map[string]bool // the sources that have had a refund
+	total         *rate.Limiter   // of all other sources
 }
 
 // NewRateLimiter returns a limiter that allows each source perSecond attempts per second, in bursts of twice as many.
-// All sources together may make ten times as many.
+// All sources that have never authenticated may together make ten times as many, so they cannot lock out a member.
 func NewRateLimiter(perSecond float64) *RateLimiter {
-	return &RateLimiter{perSecond: perSecond, sources: map[string]*rate.Limiter{}, total: newBucket(10 * perSecond)}
+	return &RateLimiter{
+		perSecond:     perSecond,
+		sources:       map[string]*rate.Limiter{},
+		authenticated: map[string]bool{},
+		total:         newBucket(10 * perSecond),
+	}
 }
 
 func newBucket(perSecond float64) *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(perSecond), int(2*perSecond))
 }
 
-// Take counts an attempt and reports whether it is within the limits.
-func (r *RateLimiter) Take(source string, now time.Time) bool {
+// Admit charges an attempt, and reports whether it is within the limits.
+func (r *RateLimiter) Admit(source string, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	bucket := r.sources[source]
@@ -42,14 +48,22 @@ func (r *RateLimiter) Take(source string, now time.Time) bool {
 		bucket = newBucket(r.perSecond)
 		r.sources[source] = bucket
 	}
-	return bucket.AllowN(now, 1) && r.total.AllowN(now, 1)
+	return bucket.AllowN(now, 1) && (r.authenticated[source] || r.total.AllowN(now, 1))
 }
 
-// Exhausted reports whether a source has used up its own budget. It counts no attempt and ignores the total, so a
-// caller that calls Take only for failed attempts never locks out a source because others fail.
-func (r *RateLimiter) Exhausted(source string, now time.Time) bool {
+// Refund takes back the charge for an admitted attempt whose peer has authenticated.
+func (r *RateLimiter) Refund(source string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	bucket := r.sources[source]
-	return bucket != nil && bucket.TokensAt(now) < 1
+	if bucket := r.sources[source]; bucket != nil {
+		bucket.AllowN(now, -1)
+	}
+	if r.authenticated[source] {
+		return
+	}
+	r.total.AllowN(now, -1)
+	if len(r.authenticated) >= maxSources {
+		clear(r.authenticated)
+	}
+	r.authenticated[source] = true
 }

@@ -11,7 +11,7 @@ func TestRateLimiter(t *testing.T) {
 	r := NewRateLimiter(5)
 	attempt := func(host string, times int) (allowed int) {
 		for range times {
-			if r.Take(host, now) {
+			if r.Admit(host, now) {
 				allowed++
 			}
 		}
@@ -29,12 +29,21 @@ func TestRateLimiter(t *testing.T) {
 	if got := attempt("a", 50); got != 5 {
 		t.Errorf("a burst one second later: allowed %d, want 5", got)
 	}
+	for i := range 100 {
+		if !r.Admit("member", now) {
+			t.Fatalf("a member was refused after %d successful attempts", i)
+		}
+		r.Refund("member", now)
+	}
 	total := 0
 	for i := range 1000 {
 		total += attempt(fmt.Sprint("host ", i), 1)
 	}
 	if total > 100 {
 		t.Errorf("a burst from 1000 hosts: allowed %d, want at most 100", total)
+	}
+	if !r.Admit("member", now) {
+		t.Error("the strangers have locked out a member")
 	}
 	if len(r.sources) > maxSources {
 		t.Errorf("tracking %d sources, want at most %d", len(r.sources), maxSources)

@@ -2,12 +2,17 @@ package platform
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
+	"math"
 	"net"
 	"net/netip"
 	"syscall"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"vipd/vip"
 )
 
 // Buffer sizes of a UDP socket, in bytes.
@@ -75,6 +80,24 @@ func (u *udpSocket) Receive(buffer []byte) (n int, from netip.AddrPort, err erro
 		from = netip.AddrPortFrom(netip.AddrFrom16(s.Addr).Unmap(), uint16(s.Port))
 	}
 	return max(n, 0), from, err
+}
+
+func (u *udpSocket) AcceptOnly(tags []Tag) error {
+	const payload = 8 // The filter of a UDP socket sees the UDP header first.
+	var program []bpf.Instruction
+	for _, tag := range tags {
+		program = append(program,
+			bpf.LoadAbsolute{Off: payload, Size: 4},
+			bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: binary.BigEndian.Uint32(tag[:4]), SkipTrue: 3},
+			bpf.LoadAbsolute{Off: payload + 4, Size: 4},
+			bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: binary.BigEndian.Uint32(tag[4:]), SkipTrue: 1},
+			bpf.RetConstant{Val: math.MaxUint32},
+		)
+	}
+	program = append(program, bpf.RetConstant{Val: 0})
+	var err error
+	controlErr := u.raw.Control(func(fd uintptr) { err = vip.SetFilter(int(fd), program) })
+	return errors.Join(controlErr, err)
 }
 
 // Send ignores zones, because no node listens on a link-local address.

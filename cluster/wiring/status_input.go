@@ -56,6 +56,9 @@ func (m *Member) localFacts(cluster health.Cluster) status.Local {
 	if m.Lease.Status().Replaced {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.DuplicateNode, m.Self.Node, ""))
 	}
+	if view.Rejected != "" && m.Self.IsRegisteredIn(view) { // Before that, the node may be replaying old specifications.
+		local.Conditions = append(local.Conditions, condition.OfNode(condition.SpecRejected, m.Self.Node, view.Rejected))
+	}
 	return local
 }
 

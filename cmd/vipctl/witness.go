@@ -31,10 +31,9 @@ hosts survives the failure of either. Any Linux machine that is always on will d
 a Raspberry Pi or a small virtual server. A witness votes but never holds an address. It needs no
 privileges and no access to the service network.
 
-Trust the witness as you trust the hosts, and run it yourself. Like every voter, it receives the
-specification with its passwords, and if it is compromised it can rewrite the specification or take
-the addresses down. It does not receive the cluster secret. Allow only the members' addresses to
-reach its ports.
+A witness does not receive the cluster secret, and cannot configure the hosts. It can read the
+specification with its passwords, and a compromised one can cause an outage or split brain. Allow
+only the members' addresses to reach its ports.
 
 A witness serves one cluster. To serve several clusters from one machine, run one witness for each,
 with its own data directory and ports.

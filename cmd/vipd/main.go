@@ -103,8 +103,8 @@ log.level, script_dirs and script_user take effect at once, and other keys at th
 changes nothing.
 
 With --witness the daemon only votes, so that a cluster of two hosts survives the loss of one. It needs no
-privileges; ` + "`vipctl witness`" + ` on a host prints the command to run. Like every voter, a witness can change the
-cluster's state if it is compromised, so run it on a machine that you trust as much as the hosts.
+privileges; ` + "`vipctl witness`" + ` on a host prints the command to run. A witness cannot configure the hosts, but a
+compromised one can cause an outage or split brain.
 
 Exit codes: 0 clean stop, 1 failure, 2 usage error, 3 too old for its cluster (install a newer vipd).`,
 		Args:          cobra.NoArgs,

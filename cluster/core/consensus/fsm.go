@@ -22,9 +22,12 @@ type fsm struct {
 	fatal   loop.Fatal
 	commits loop.Topic
 
-	// view is the published state. It equals applied, except that Node.ApplyCommitted may put it ahead after a start.
-	view   atomic.Pointer[state.State]
-	viewMu sync.Mutex // serializes writers of view
+	// committed is the newest state that is known to be committed. It equals applied, except that Node.ApplyCommitted
+	// may put it ahead after a start. view is what Options.Verify has made of it.
+	committed atomic.Pointer[state.State]
+	view      atomic.Pointer[state.State]
+	viewMu    sync.Mutex                                          // serializes writers of both
+	verify    func(committed, previous *state.State) *state.State // may be nil
 
 	// Only Raft's FSM goroutine changes these fields.
 	applied    *state.State
@@ -39,6 +42,7 @@ var (
 
 func newFSM(fatal loop.Fatal) *fsm {
 	f := &fsm{fatal: fatal, applied: state.New()}
+	f.committed.Store(f.applied)
 	f.view.Store(f.applied)
 	return f
 }
@@ -98,10 +102,16 @@ func (f *fsm) advance(next *state.State) {
 func (f *fsm) publish(s *state.State) {
 	f.viewMu.Lock()
 	defer f.viewMu.Unlock()
-	if s.Index >= f.view.Load().Index {
-		f.view.Store(s)
-		f.commits.Notify()
+	previous := f.view.Load()
+	if s.Index < previous.Index {
+		return
 	}
+	f.committed.Store(s)
+	if f.verify != nil {
+		s = f.verify(s, previous)
+	}
+	f.view.Store(s)
+	f.commits.Notify()
 }
 
 // snapshot implements raft.FSMSnapshot. States are immutable, so it needs no copy.

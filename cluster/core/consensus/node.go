@@ -47,6 +47,8 @@ type Options struct {
 	Logger    *slog.Logger
 	Fatal     loop.Fatal // receives an error that wraps ErrUnreadable if the log cannot be applied
 	LogBytes  int        // size of new entries that forces a snapshot; zero means 16 MiB
+	// Verify, if set, turns each committed state into the node's view, given the previous view. It must not block.
+	Verify func(committed, previous *state.State) *state.State
 }
 
 // Disk reports the condition of the disk under the stores. [storage.Raft] implements it.
@@ -88,6 +90,7 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	fsm := newFSM(o.Fatal)
+	fsm.verify = o.Verify
 	guard := &VoteGuard{name: o.Name, dataDirID: o.DataDirID, atOpen: last, log: log, fsm: fsm, disk: o.Disk}
 	return &Node{VoteGuard: guard, options: o, log: log, fsm: fsm, transport: newTransport(o, log, fsm, guard)}, nil
 }
@@ -153,8 +156,8 @@ func (n *Node) config() *raft.Config {
 	return c
 }
 
-// View returns the newest state that is known to be committed. After a start, that is the newest snapshot until a
-// leader has sent its commit index.
+// View returns the newest state that is known to be committed, as Options.Verify has passed it. After a start, that is the
+// newest snapshot until a leader has sent its commit index.
 func (n *Node) View() *state.State { return n.fsm.view.Load() }
 
 // Commits is notified when the view changes.
@@ -199,7 +202,7 @@ func (n *Node) ConfirmCommitted(p LogPosition) error {
 // ApplyCommitted advances the view to index without waiting for a leader. The caller must know that this very log is
 // committed up to index, for example because this node had applied it before a planned restart.
 func (n *Node) ApplyCommitted(index uint64) error {
-	s, _, err := replay(n.View(), n.options.Logs, index, false)
+	s, _, err := replay(n.fsm.committed.Load(), n.options.Logs, index, false)
 	if err != nil {
 		return err
 	}
@@ -210,7 +213,7 @@ func (n *Node) ApplyCommitted(index uint64) error {
 // StateAtLogEnd returns the state after all entries in the log, committed or not, and the position of the last one.
 func (n *Node) StateAtLogEnd() (*state.State, LogPosition, error) {
 	last := n.LastPersisted()
-	s, _, err := replay(n.View(), n.options.Logs, last.Index, false)
+	s, _, err := replay(n.fsm.committed.Load(), n.options.Logs, last.Index, false)
 	return s, last, err
 }
 

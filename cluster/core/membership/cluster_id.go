@@ -19,6 +19,12 @@ func NextClusterID(cluster, random string) string {
 	return fmt.Sprintf("%s%s%d-%s", base, generationMark, generation+1, random)
 }
 
+// OriginalID returns the ID that a cluster had before any recovery.
+func OriginalID(cluster string) string {
+	base, _ := clusterGeneration(cluster)
+	return base
+}
+
 // clusterGeneration splits a cluster ID into the original ID and the generation, which is 1 before any recovery.
 func clusterGeneration(cluster string) (base string, generation int) {
 	base, rest, recovered := strings.Cut(cluster, generationMark)

@@ -8,9 +8,11 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"vipd/cluster/core/proposer"
+	"vipd/cluster/core/signing"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/platform"
@@ -30,16 +32,20 @@ var errTooManyTokens = errors.New("too many tokens were refused for this address
 type TokenServer struct {
 	log        *slog.Logger
 	proposer   *proposer.Proposer
+	signer     *signing.Signer
 	keyring    *trust.Keyring
 	failures   *platform.RateLimiter
 	rejections *platform.RejectionLog
 }
 
 // NewTokenServer returns a TokenServer. Pass its Serve method to [trust.Mux.ServeTickets].
-func NewTokenServer(log *slog.Logger, proposer *proposer.Proposer, keyring *trust.Keyring) *TokenServer {
+func NewTokenServer(
+	log *slog.Logger, proposer *proposer.Proposer, signer *signing.Signer, keyring *trust.Keyring,
+) *TokenServer {
 	return &TokenServer{
 		log:        log,
 		proposer:   proposer,
+		signer:     signer,
 		keyring:    keyring,
 		failures:   platform.NewRateLimiter(failedTokenRate),
 		rejections: platform.NewRejectionLog(log, "join"),
@@ -77,14 +83,14 @@ func (s *TokenServer) redeem(ctx context.Context, request TokenRequest, source s
 	if secret.IsForWitness() {
 		return trust.Secret{}, trust.ErrWitness
 	}
-	if s.failures.Exhausted(source, time.Now()) {
+	if !s.failures.Admit(source, time.Now()) {
 		return trust.Secret{}, errTooManyTokens
 	}
 	hash, witnessOnly, err := s.findToken(ctx, secret, request)
 	if err != nil {
-		s.failures.Take(source, time.Now())
 		return trust.Secret{}, err
 	}
+	s.failures.Refund(source, time.Now())
 	use := &state.UseToken{Hash: hash, Attempt: request.attemptID(), Node: request.Node}
 	request.Witness = request.Witness || witnessOnly
 	if err := s.checkAdmissible(request); err != nil {
@@ -93,11 +99,17 @@ func (s *TokenServer) redeem(ctx context.Context, request TokenRequest, source s
 	if err := s.proposer.Commit(ctx, state.Command{SetToken: &state.SetToken{Use: use}}); err != nil {
 		return trust.Secret{}, err
 	}
-	if request.Witness {
-		view := s.proposer.Raft.View()
-		return secret.ForWitness(view.Cluster, request.Node, view.Index)
+	view := s.proposer.Raft.View()
+	if !request.Witness {
+		return secret, nil
 	}
-	return secret, nil
+	if !witnessOnly && view.IsSingleUse(hash) {
+		// The witness could otherwise erase this use from the log, and present the token again as a host.
+		if err := s.signer.SpendToken(ctx, hash); err != nil {
+			return trust.Secret{}, err
+		}
+	}
+	return secret.ForWitness(view.Cluster, request.Node, view.Index)
 }
 
 // findToken returns the hash under which the state records the request's token, and whether the token admits only a
@@ -124,6 +136,14 @@ func (s *TokenServer) findToken(
 	}
 	if view.IsTokenUsed(hash, request.attemptID()) {
 		return "", false, state.ErrTokenUsed
+	}
+	// The secret depends only on facts that a witness cannot forge.
+	wantsSecret := hash == hostHash && !request.Witness
+	switch {
+	case wantsSecret && slices.Contains(view.Signature.SpentTokens, hash):
+		return "", false, state.ErrNoToken
+	case wantsSecret && trust.TicketHasExpired(request.Key, time.Now()):
+		return "", false, state.ErrTokenExpired
 	}
 	return hash, hash == witnessHash, nil
 }

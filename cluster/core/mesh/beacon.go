@@ -16,7 +16,8 @@ func (g *Gossip) BroadcastAddress() error {
 		return nil
 	}
 	to := netip.AddrPortFrom(broadcast, uint16(t.packets.Port()))
-	return t.packets.Send(t.sealer.seal([]byte(t.advertised.String())), to)
+	// Every host on the link receives a broadcast, so it must not reveal the tag.
+	return t.packets.Packets.Send(t.sealer.seal([]byte(t.advertised.String())), to)
 }
 
 // receiveBroadcasts turns received broadcasts into hints.

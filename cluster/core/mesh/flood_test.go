@@ -2,11 +2,15 @@ package mesh
 
 import (
 	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"encoding/binary"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -44,9 +48,10 @@ func TestRestartUnderForgedFlood(t *testing.T) {
 	check(t, err)
 	defer forged.Close()
 	foreign := sealerOf(t, 8, "test")
+	tag := *a.transport.packets.tag.Load() // The attacker has read the members' traffic.
 	flood := func(packets int) {
 		for range packets {
-			_, err := forged.Write(foreign.seal(make([]byte, 60)))
+			_, err := forged.Write(append(tag[:], foreign.seal(make([]byte, 60))...))
 			check(t, err)
 		}
 	}
@@ -67,6 +72,70 @@ func TestRestartUnderForgedFlood(t *testing.T) {
 			t.Fatalf("received %v after %d datagrams", got, i)
 		}
 	}
+}
+
+// Nothing reads the socket here, like a daemon that is busy. The flood would fill its buffer several times.
+func TestJunkCannotCrowdOutAMember(t *testing.T) {
+	loopback := netip.MustParseAddr("127.0.0.1")
+	log := slog.New(slog.DiscardHandler)
+	transport, err := newTransport(GossipOptions{
+		Listen: loopback, Key: key, Cluster: "test", Logger: log, Network: platform.HostNetwork(log),
+	}, nil)
+	check(t, err)
+	defer func() { check(t, transport.Shutdown()) }()
+	stranger, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(transport.advertised))
+	check(t, err)
+	defer stranger.Close()
+	for range 20_000 {
+		_, err := stranger.Write(bytes.Repeat([]byte{datagramMark}, 48))
+		check(t, err)
+	}
+
+	received := make(chan []byte, 1)
+	_, err = transport.WriteTo(transport.sealer.seal([]byte("renewal")), transport.advertised.String())
+	check(t, err)
+	transport.readers.Go(func() { transport.read(transport.packets, func(all [][]byte) { received <- all[0] }) })
+	select {
+	case <-received:
+	case <-time.After(timeout):
+		t.Error("the member's datagram was dropped")
+	}
+}
+
+// A member that has turned hostile has the key. Its message would make memberlist panic.
+func TestHostileGossipDoesNotReachMemberlist(t *testing.T) {
+	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
+	block, err := aes.NewCipher(key)
+	check(t, err)
+	gcm, err := cipher.NewGCMWithRandomNonce(block)
+	check(t, err)
+	label := []byte(labelOf("test"))
+	withLabel := append([]byte{hasLabelMsg, byte(len(label))}, label...)
+	hugeUserMessage := []byte("\x08\x81\xaaUserMsgLen\xd3\x40\x00\x00\x00\x00\x00\x00\x00")
+
+	header := binary.BigEndian.AppendUint32([]byte{encryptMsg}, uint32(1+len(hugeUserMessage)+gcm.Overhead()))
+	frame := gcm.Seal([]byte{encryptionVersion}, nil, hugeUserMessage, slices.Concat(header, label))
+	conn, err := net.Dial("tcp", a.address)
+	check(t, err)
+	defer conn.Close()
+	_, err = conn.Write(slices.Concat(withLabel, header, frame))
+	check(t, err)
+	_, _ = io.Copy(io.Discard, conn) // The node hangs up when it has handled the stream.
+	b.deliver(a, []byte("still alive"))
+
+	idle, err := newTransport(a.delegate.options.onAnyPort(), a.keyring)
+	check(t, err)
+	defer func() { check(t, idle.Shutdown()) }()
+	packet := gcm.Seal([]byte{encryptionVersion}, nil, hugeUserMessage, label)
+	idle.passToMemberlist(slices.Concat(withLabel, packet), idle.advertised)
+	if len(idle.PacketCh()) > 0 {
+		t.Error("the packet has reached memberlist")
+	}
+}
+
+func (o GossipOptions) onAnyPort() GossipOptions {
+	o.Port = 0
+	return o
 }
 
 // A stream can carry a megabyte before it is authenticated, so a source that keeps failing is no longer read.

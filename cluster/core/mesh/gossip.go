@@ -167,7 +167,7 @@ func (g *Gossip) SetKeys(key []byte, also ...[]byte) error {
 			return fmt.Errorf("add a gossip key: %w", err)
 		}
 	}
-	if err := errors.Join(g.keyring.UseKey(key), g.transport.sealer.set(all)); err != nil {
+	if err := errors.Join(g.keyring.UseKey(key), g.transport.sealer.set(all), g.transport.packets.setKeys(all)); err != nil {
 		return fmt.Errorf("use a gossip key: %w", err)
 	}
 	for _, k := range g.keyring.GetKeys() {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
 
 	"vipd/cluster/platform"
@@ -17,32 +18,43 @@ import (
 
 // Constants of memberlist's wire format, which it does not export.
 const (
-	compoundMsg = 7
-	compressMsg = 9
-	encryptMsg  = 10
-	hasCRCMsg   = 12
-	hasLabelMsg = 244
+	pingMsg         = 0
+	indirectPingMsg = 1
+	ackMsg          = 2
+	suspectMsg      = 3
+	aliveMsg        = 4
+	deadMsg         = 5
+	pushPullMsg     = 6
+	compoundMsg     = 7
+	encryptMsg      = 10
+	nackMsg         = 11
+	hasCRCMsg       = 12
+	errMsg          = 13
+	hasLabelMsg     = 244
 
 	encryptionVersion = 1
 	crcHeaderSize     = 5 // type and checksum
 	frameHeaderSize   = 5 // type and length
 )
 
+// maxPushedNodes limits the members that one exchange of state may announce. memberlist would allocate a million.
+const maxPushedNodes = 4096
+
 var (
 	errNotAuthentic = errors.New("not encrypted with this cluster's key")
-	errCompressed   = errors.New("compressed or malformed gossip message")
+	errUnexpected   = errors.New("the gossip message is malformed, or of a type that vipd does not use")
 	errStreamLimit  = errors.New("gossip stream is too large")
 )
 
-// memberlistFilter inspects messages before memberlist sees them. memberlist decompresses without a size limit, even
-// if compression is disabled, so a peer with the gossip key could exhaust the daemon's memory with one packet. vipd
-// never compresses, so the filter rejects all compressed messages.
+// memberlistFilter inspects messages before memberlist sees them, and passes only the types that vipd uses. memberlist
+// decompresses without a size limit, and allocates whatever length a user message announces. With either, a peer that has
+// the gossip key could crash the daemon with one message.
 type memberlistFilter struct {
 	keyring *memberlist.Keyring
 	label   string
 }
 
-// checkPacket returns an error unless a UDP packet is authentic and uncompressed.
+// checkPacket returns an error unless a UDP packet is authentic and expected.
 func (f memberlistFilter) checkPacket(packet []byte) error {
 	payload, _, err := memberlist.RemoveLabelHeaderFromPacket(packet)
 	if err != nil {
@@ -72,22 +84,34 @@ func (f memberlistFilter) check(payload, additionalData []byte) error {
 		if len(message) >= crcHeaderSize && message[0] == hasCRCMsg {
 			message = message[crcHeaderSize:]
 		}
-		if !isUncompressed(message) {
-			return errCompressed
+		if !isExpected(message) {
+			return errUnexpected
 		}
 		return nil
 	}
 	return errNotAuthentic
 }
 
-// isUncompressed reports whether a message is well-formed and neither it nor any of its parts is compressed.
-func isUncompressed(message []byte) bool {
-	if len(message) == 0 || message[0] == compressMsg {
+// isExpected reports whether a message is well-formed and of a type that vipd uses.
+func isExpected(message []byte) bool {
+	if len(message) == 0 {
 		return false
 	}
-	if message[0] != compoundMsg {
+	switch message[0] {
+	case pingMsg, indirectPingMsg, ackMsg, nackMsg, suspectMsg, aliveMsg, deadMsg, errMsg:
 		return true
+	case pushPullMsg:
+		var header struct{ Nodes, UserStateLen int }
+		err := codec.NewDecoderBytes(message[1:], &codec.MsgpackHandle{}).Decode(&header)
+		return err == nil && header.Nodes <= maxPushedNodes && header.UserStateLen == 0
+	case compoundMsg:
+		return arePartsExpected(message)
 	}
+	return false
+}
+
+// arePartsExpected is isExpected for a compound message. memberlist never nests those.
+func arePartsExpected(message []byte) bool {
 	// A compound message has a count, that many 16-bit lengths, and then the parts.
 	if len(message) < 2 || len(message) < 2+2*int(message[1]) {
 		return false
@@ -96,7 +120,7 @@ func isUncompressed(message []byte) bool {
 	parts := message[2+len(lengths):]
 	for encoded := range slices.Chunk(lengths, 2) {
 		length := int(binary.BigEndian.Uint16(encoded))
-		if length > len(parts) || !isUncompressed(parts[:length]) {
+		if length == 0 || length > len(parts) || parts[0] == compoundMsg || !isExpected(parts[:length]) {
 			return false
 		}
 		parts = parts[length:]
@@ -110,11 +134,10 @@ type filteredStream struct {
 	net.Conn
 	filter     memberlistFilter
 	rejections *platform.RejectionLog
-	// failures, if set, is charged for a stream that ends without an authentic message.
-	failures  *platform.RateLimiter
-	authentic bool
-	received  int
-	accepted  []byte // the unread rest of the last frame
+	// failures, if set, has been charged for the stream, and is refunded at its first authentic message.
+	failures *platform.RateLimiter
+	received int
+	accepted []byte // the unread rest of the last frame
 }
 
 // Read implements net.Conn.
@@ -122,10 +145,13 @@ func (s *filteredStream) Read(b []byte) (int, error) {
 	if len(s.accepted) == 0 {
 		frame, err := s.readFrame()
 		if err != nil {
-			s.recordFailure(err)
+			s.logRejection(err)
 			return 0, err
 		}
-		s.authentic = s.authentic || frame[0] == encryptMsg
+		if frame[0] == encryptMsg && s.failures != nil {
+			s.failures.Refund(platform.HostOf(s.RemoteAddr()), time.Now())
+			s.failures = nil
+		}
 		s.accepted = frame
 	}
 	n := copy(b, s.accepted)
@@ -133,14 +159,10 @@ func (s *filteredStream) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// recordFailure logs the peer if the filter has rejected it, and counts the failure against its address.
-func (s *filteredStream) recordFailure(err error) {
-	source := platform.HostOf(s.RemoteAddr())
-	if errors.Is(err, errNotAuthentic) || errors.Is(err, errCompressed) || errors.Is(err, errStreamLimit) {
-		s.rejections.Add(source, err)
-	}
-	if s.failures != nil && !s.authentic {
-		s.failures.Take(source, time.Now())
+// logRejection logs the peer if the filter has rejected it.
+func (s *filteredStream) logRejection(err error) {
+	if errors.Is(err, errNotAuthentic) || errors.Is(err, errUnexpected) || errors.Is(err, errStreamLimit) {
+		s.rejections.Add(platform.HostOf(s.RemoteAddr()), err)
 	}
 }
 

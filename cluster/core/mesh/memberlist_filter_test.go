@@ -12,7 +12,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-func TestCompressedGossipIsRejected(t *testing.T) {
+func TestUnexpectedGossipIsRejected(t *testing.T) {
+	const userMsg, compressMsg = 8, 9
 	const label = "vipd c1"
 	key := make([]byte, 32)
 	keyring, keyErr := memberlist.NewKeyring(nil, key)
@@ -29,11 +30,16 @@ func TestCompressedGossipIsRejected(t *testing.T) {
 	}{
 		"ping":               {[]byte{0, 1}, nil},
 		"compound":           {[]byte{compoundMsg, 2, 0, 1, 0, 1, 0, 4}, nil},
-		"empty":              {nil, errCompressed},
-		"compressed":         {[]byte{compressMsg, 1}, errCompressed},
-		"behind a checksum":  {[]byte{hasCRCMsg, 0, 0, 0, 0, compressMsg}, errCompressed},
-		"inside a compound":  {[]byte{compoundMsg, 2, 0, 1, 0, 1, 0, compressMsg}, errCompressed},
-		"truncated compound": {[]byte{compoundMsg, 1, 0, 9, 0}, errCompressed},
+		"empty":              {nil, errUnexpected},
+		"compressed":         {[]byte{compressMsg, 1}, errUnexpected},
+		"user message":       {[]byte("\x08\x81\xaaUserMsgLen\xd3\x40\x00\x00\x00\x00\x00\x00\x00"), errUnexpected},
+		"three nodes":        {[]byte("\x06\x81\xa5Nodes\x03"), nil},
+		"a million nodes":    {[]byte("\x06\x81\xa5Nodes\xce\x00\x10\x00\x00"), errUnexpected},
+		"user state":         {[]byte("\x06\x81\xacUserStateLen\x01"), errUnexpected},
+		"nested compound":    {[]byte{compoundMsg, 1, 0, 2, compoundMsg, 0}, errUnexpected},
+		"behind a checksum":  {[]byte{hasCRCMsg, 0, 0, 0, 0, compressMsg}, errUnexpected},
+		"inside a compound":  {[]byte{compoundMsg, 2, 0, 1, 0, 1, 0, userMsg}, errUnexpected},
+		"truncated compound": {[]byte{compoundMsg, 1, 0, 9, 0}, errUnexpected},
 	} {
 		packet := gcm.Seal([]byte{encryptionVersion}, nil, tc.message, []byte(label))
 		if err := filter.checkPacket(packet); !errors.Is(err, tc.want) {

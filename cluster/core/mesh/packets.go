@@ -66,7 +66,7 @@ func (t *transport) readBatch(socket platform.Packets, buffer []byte) (datagrams
 // passToMemberlist passes a copy of a packet to memberlist. It drops the packet if memberlist's queue is full or the
 // rate is too high.
 func (t *transport) passToMemberlist(packet []byte, source netip.AddrPort) {
-	if !source.IsValid() || !t.rate.Take(source.Addr().Unmap().String(), time.Now()) {
+	if !source.IsValid() || !t.rate.Admit(source.Addr().Unmap().String(), time.Now()) {
 		return
 	}
 	if err := t.filter.checkPacket(packet); err != nil {

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -104,7 +105,7 @@ func TestDeadHostsDoNotBlockSending(t *testing.T) {
 		}
 		_ = living.SetReadDeadline(time.Now().Add(timeout))
 		n, err := living.Read(packet)
-		if err != nil || string(packet[:n]) != "alive" {
+		if err != nil || !strings.HasSuffix(string(packet[:n]), "alive") {
 			t.Errorf("the live host received %q, %v", packet[:n], err)
 		}
 	})

@@ -35,7 +35,7 @@ type transport struct {
 	listen     netip.Addr
 	advertised netip.AddrPort // where peers reach this node
 	network    platform.Network
-	packets    platform.Packets
+	packets    *taggedSocket
 	streams    net.Listener
 	sealer     *sealer
 	rate       *platform.RateLimiter // limits memberlist's packets
@@ -54,7 +54,8 @@ type transport struct {
 }
 
 func newTransport(o GossipOptions, keyring *memberlist.Keyring) (*transport, error) {
-	sealer, err := newSealer(append([][]byte{o.Key}, o.OtherKeys...), o.Cluster)
+	keys := append([][]byte{o.Key}, o.OtherKeys...)
+	sealer, err := newSealer(keys, o.Cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -63,9 +64,13 @@ func newTransport(o GossipOptions, keyring *memberlist.Keyring) (*transport, err
 	if err != nil {
 		return nil, fmt.Errorf("listen for gossip streams: %w", err)
 	}
-	packets, err := o.Network.ListenPackets(at)
+	socket, err := o.Network.ListenPackets(at)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for gossip packets: %w", err), streams.Close())
+	}
+	packets := &taggedSocket{Packets: socket, cluster: o.Cluster}
+	if err := packets.setKeys(keys); err != nil {
+		return nil, errors.Join(err, socket.Close(), streams.Close())
 	}
 	rejections := platform.NewRejectionLog(o.Logger, "gossip")
 	t := &transport{
@@ -116,7 +121,7 @@ func (t *transport) acceptStreams() {
 			time.Sleep(acceptRetryDelay)
 			continue
 		}
-		if source := platform.HostOf(conn.RemoteAddr()); t.failures.Exhausted(source, time.Now()) {
+		if source := platform.HostOf(conn.RemoteAddr()); !t.failures.Admit(source, time.Now()) {
 			conn.Close()
 			t.rejections.Add(source, errTooManyFailures)
 			continue

@@ -12,6 +12,7 @@ import (
 
 	"vipd/cluster/core/progress"
 	"vipd/cluster/core/proposer"
+	"vipd/cluster/core/signing"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/loop"
@@ -52,6 +53,7 @@ type Options struct {
 	Log      *slog.Logger
 	Keyring  *trust.Keyring
 	Proposer *proposer.Proposer
+	Signer   *signing.Signer
 	Progress *progress.Tracker // tells which secrets the other members have
 }
 
@@ -61,6 +63,7 @@ type Rotator struct {
 	log      *slog.Logger
 	keys     *trust.Keyring
 	proposer *proposer.Proposer
+	signer   *signing.Signer
 	progress *progress.Tracker
 
 	wakeRun  chan struct{}
@@ -74,6 +77,7 @@ func NewRotator(o Options) *Rotator {
 		log:      o.Log,
 		keys:     o.Keyring,
 		proposer: o.Proposer,
+		signer:   o.Signer,
 		progress: o.Progress,
 		wakeRun:  loop.Subscribe(commits, &o.Keyring.Changed),
 		wakeLead: loop.Subscribe(commits, &o.Keyring.Changed, &o.Progress.Changed),
@@ -211,6 +215,10 @@ func (r *Rotator) advance(ctx context.Context, view *state.State) error {
 	rotation := view.Trust.Rotation
 	step := NextStep(view, r.ReportOf)
 	if step.To != "" {
+		// A host that joins later gets only the next secret, and must be able to verify the specification with it.
+		if view.Rejected != "" || view.Signature.MACs[rotation.Next] == nil {
+			return r.signAgain(ctx)
+		}
 		return r.commit(ctx, state.Rotate{To: step.To, Next: rotation.Next, Ready: step.Ready}, r.proposer.Node)
 	}
 	if len(step.Push) == 0 || r.keys.IsWitness() { // A witness leaves the pushing to the next leader.
@@ -223,6 +231,16 @@ func (r *Rotator) advance(ctx context.Context, view *state.State) error {
 	}
 	r.push(ctx, view, next, step.Push)
 	return nil
+}
+
+// signAgain signs the specification with the next secret too.
+func (r *Rotator) signAgain(ctx context.Context) error {
+	if r.keys.IsWitness() {
+		return state.ErrNotLeader // A witness soon transfers leadership to a host.
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	return r.signer.SignAgain(ctx)
 }
 
 // offer generates the next secret and commits its offer. Until the secret has been pushed, only this node has it.

@@ -29,6 +29,7 @@ type Command struct {
 	SetSuccessors  *SetSuccessors  `json:"set_successors,omitempty"`
 	Explain        *Explain        `json:"explain,omitempty"`
 	SetGroups      *SetGroups      `json:"set_groups,omitempty"`
+	Sign           *Sign           `json:"sign,omitempty"`
 	SetProfile     *Profile        `json:"set_profile,omitempty"`
 	Drain          *Drain          `json:"drain,omitempty"`
 	ExtendLease    *ExtendLease    `json:"extend_lease,omitempty"`

@@ -13,6 +13,7 @@ const maxRestoredGeneration = 1 << 62
 type Restore struct {
 	Groups  []Group `json:"groups"`
 	Checks  []Check `json:"checks,omitempty"`
+	Sign    Sign    `json:"sign,omitzero"`
 	Profile Profile `json:"profile"`
 	// LastGeneration is State.LastGeneration at the time of the backup. Later generations exceed both this value and
 	// the cluster's own counter.
@@ -27,7 +28,7 @@ func (r Restore) apply(c *change) error {
 	}
 	backupIsAhead := r.LastGeneration > c.LastGeneration
 	c.LastGeneration = max(c.LastGeneration, r.LastGeneration)
-	if err := (SetGroups{Groups: r.Groups, Checks: r.Checks}).apply(c); err != nil {
+	if err := (SetGroups{Groups: r.Groups, Checks: r.Checks, Sign: r.Sign}).apply(c); err != nil {
 		return err
 	}
 	if backupIsAhead {

@@ -17,24 +17,24 @@ type SetGroups struct {
 	Revision *uint64 `json:"revision,omitempty"`
 	Groups   []Group `json:"groups"`
 	Checks   []Check `json:"checks,omitempty"`
+	Sign     Sign    `json:"sign,omitzero"`
 }
 
 func (s SetGroups) apply(c *change) error {
-	checks := make(map[string]*Check, len(s.Checks))
-	for _, check := range s.Checks {
-		checks[check.Name] = &check
-	}
-	groups := make(map[string]*Group, len(s.Groups))
+	next := SpecificationOf(s.Groups, s.Checks)
+	groups := next.Groups
+	checks := next.Checks
+	seen := make(map[string]bool, len(s.Groups))
 	for _, g := range s.Groups {
-		if groups[g.Name] != nil {
+		if seen[g.Name] {
 			return fmt.Errorf("%w: duplicate group %s", ErrInvalid, g.Name)
 		}
+		seen[g.Name] = true
 		for _, use := range g.Checks {
 			if checks[use.Name] == nil {
 				return fmt.Errorf("%w: group %s uses the undefined check %s", ErrInvalid, g.Name, use.Name)
 			}
 		}
-		groups[g.Name] = &g
 	}
 	owners, err := s.addressOwners()
 	if err != nil {
@@ -48,6 +48,12 @@ func (s SetGroups) apply(c *change) error {
 		}
 		return fmt.Errorf("%w: it is at revision %d, but this change is based on revision %d",
 			ErrSpecChanged, c.SpecIndex, *s.Revision)
+	}
+	if len(changes) == 0 && s.Sign.isAppliedIn(c.old) {
+		return nil
+	}
+	if err := s.Sign.apply(c); err != nil {
+		return err
 	}
 
 	s.updateAssignments(c, groups, owners)

@@ -39,6 +39,12 @@ type State struct {
 	// SpecIndex is the revision of the specification: the index of the command that last set the groups and checks. It
 	// is 0 before the first one.
 	SpecIndex uint64 `json:"spec_index,omitempty"`
+	// Signature is that of the specification, and SignedAt the index of the command that last set it.
+	Signature Signature `json:"signature,omitzero"`
+	SignedAt  uint64    `json:"signed_at,omitempty"`
+	// Rejected is set only in the view of a host that rejects the replicated specification, and says why; see
+	// [State.Keeping].
+	Rejected string `json:"-"`
 	// LastGeneration is the highest generation issued to any assignment.
 	LastGeneration uint64 `json:"last_generation"`
 	// Paused is non-nil while an operator has suspended automatic moves.

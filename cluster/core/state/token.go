@@ -175,6 +175,11 @@ func (s *State) IsTokenUsed(hash, attempt string) bool {
 	})
 }
 
+// IsSingleUse reports whether the token with the given hash admits only one node.
+func (s *State) IsSingleUse(hash string) bool {
+	return slices.ContainsFunc(s.Trust.Tokens, func(t Token) bool { return t.Hash == hash && t.Once })
+}
+
 // HasToken reports whether there is a record of the token with the given hash, valid or not.
 func (s *State) HasToken(hash string) bool {
 	return slices.ContainsFunc(s.Trust.Tokens, func(t Token) bool { return t.Hash == hash })

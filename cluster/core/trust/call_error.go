@@ -19,6 +19,7 @@ var ErrorCodes = map[string]error{
 	"not_running":    state.ErrNotRunning,
 	"invalid":        state.ErrInvalid,
 	"spec_changed":   state.ErrSpecChanged,
+	"signature":      state.ErrSignatureOutdated,
 	"not_leader":     state.ErrNotLeader,
 	"behind":         ErrBehind,
 }

@@ -131,6 +131,12 @@ func (k *Keyring) Current() Secret {
 	return k.secrets[k.fingerprints.Current]
 }
 
+// All returns the secrets that this node accepts, beginning with the one in use.
+func (k *Keyring) All() []Secret {
+	current, also := k.lookUp(k.Fingerprints())
+	return slices.DeleteFunc(append([]Secret{current}, also...), Secret.IsZero) // A secret may have been dropped meanwhile.
+}
+
 // IsWitness reports whether this node has only the keys of a witness.
 func (k *Keyring) IsWitness() bool { return k.Current().IsForWitness() }
 

@@ -120,10 +120,10 @@ func (m *Mux) close() {
 	m.inner.Close()
 }
 
-// admit starts the handshake of a new connection, unless its source has failed too often.
+// admit starts the handshake of a new connection, unless its source has made too many that did not authenticate.
 func (m *Mux) admit(ctx context.Context, raw net.Conn) {
 	source := platform.HostOf(raw.RemoteAddr())
-	if m.failures.Exhausted(source, time.Now()) {
+	if !m.failures.Admit(source, time.Now()) {
 		raw.Close()
 		m.rejections.Add(source, errTooManyFailures)
 		return
@@ -136,14 +136,14 @@ func (m *Mux) admit(ctx context.Context, raw net.Conn) {
 			if conn.revoked() {
 				// A removed witness may connect, because it has to learn of its removal. It is throttled like any
 				// other peer that is not a member, and it cannot accumulate connections.
-				m.failures.Take(source, time.Now())
 				m.rejections.Add(source, errRemovedWitness)
 				time.AfterFunc(handshakeTimeout, conn.abort)
+			} else {
+				m.failures.Refund(source, time.Now())
 			}
 			m.listeners[conn.proto].deliver(conn)
 			return
 		}
-		m.failures.Take(source, time.Now())
 		// A peer that only connects and hangs up, as `vipctl doctor` does, was not rejected.
 		if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
 			m.rejections.Add(source, err)

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,8 +40,9 @@ func TestIdleConnectionsDoNotBlockNodes(t *testing.T) {
 	c := credentials(t, "c1", "a", NewSecret())
 	addr := startEcho(t, c)
 	var strangers []net.Conn
-	for range maxHandshakes + 20 {
-		raw, err := net.Dial("tcp", addr)
+	for i := range maxHandshakes + 20 {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(2+i%4))}}
+		raw, err := dialer.Dial("tcp", addr)
 		check(t, err)
 		defer raw.Close()
 		strangers = append(strangers, raw)
@@ -81,6 +83,50 @@ func TestFloodOfOneHostLeavesRoomForOthers(t *testing.T) {
 }
 
 // A source that keeps failing is dropped before its handshake, and is logged once with its address.
+// A handshake is charged when it begins, so a source gains nothing by starting many at once. It cannot choose an
+// expensive curve either.
+func TestHandshakesAreChargedAtOnce(t *testing.T) {
+	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	m := NewMux(inner, credentials(t, "c1", "a", NewSecret()), slog.New(slog.DiscardHandler), rpcProto)
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- m.Run(ctx) }()
+	config := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{rpcProto}}
+
+	expensive := config.Clone()
+	expensive.CurvePreferences = []tls.CurveID{tls.CurveP521, tls.CurveP384, tls.CurveP256}
+	if conn, err := tls.Dial("tcp", inner.Addr().String(), expensive); err == nil {
+		conn.Close()
+		t.Error("the server accepts a NIST curve")
+	}
+
+	began := time.Now()
+	var conns []net.Conn
+	for range maxHandshakes {
+		conn, err := net.Dial("tcp", inner.Addr().String())
+		check(t, err)
+		defer conn.Close()
+		conns = append(conns, conn)
+	}
+	// The server accepts in order, so it has decided on all connections when the last one has a result.
+	answered := 0
+	var allowed int
+	for i, conn := range slices.Backward(conns) {
+		if tls.Client(conn, config).HandshakeContext(ctx) == nil {
+			answered++
+		}
+		if i == len(conns)-1 {
+			allowed = int(failureRate * (2 + time.Since(began).Seconds()))
+		}
+	}
+	if answered > allowed {
+		t.Errorf("the server ran %d handshakes for one source, want at most %d", answered, allowed)
+	}
+	cancel()
+	check(t, <-done)
+}
+
 func TestFailingSourceIsThrottledAndLogged(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)

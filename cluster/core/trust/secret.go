@@ -129,6 +129,14 @@ func (s Secret) TicketHash(key []byte, forWitness bool) string {
 	return hex.EncodeToString(mac.Sum(nil))
 }
 
+// SpecificationMAC returns the HMAC by which hosts recognize a specification that one of them has approved. It must not
+// be called with the keys of a witness.
+func (s Secret) SpecificationMAC(message []byte) []byte {
+	mac := hmac.New(sha256.New, s.derive("vipd specification 1"))
+	mac.Write(message)
+	return mac.Sum(nil)
+}
+
 // Format writes a placeholder for every verb.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, "(secret)") }
 

@@ -163,7 +163,7 @@ func startTicketServer(t *testing.T, c *Credentials) string {
 
 func TestTicketIsSentOnlyToHosts(t *testing.T) {
 	secret, next := NewSecret(), NewSecret()
-	ticket := NewTicket(secret)
+	ticket := NewTicket(secret, time.Now())
 	after := credentials(t, "c1", "a", next)
 	check(t, after.SetFormer(formerly(t, secret, next)))
 	for what, tc := range map[string]struct {
@@ -211,7 +211,7 @@ func TestTicketOpensNothingElse(t *testing.T) {
 func TestTicketInAToken(t *testing.T) {
 	want := exampleToken()
 	want.Secret = Secret{}
-	want.Ticket = NewTicket(NewSecret())
+	want.Ticket = NewTicket(NewSecret(), time.Now())
 	got, err := ParseToken(want.String())
 	if err != nil || !sameToken(want, got) {
 		t.Errorf("%+v, %v", got, err)

@@ -22,6 +22,7 @@ import (
 type thief struct {
 	id          storage.Identity
 	credentials *trust.Credentials
+	dial        trust.DialFunc
 }
 
 func (w *World) stealKeys(h *Host) thief {
@@ -39,7 +40,7 @@ func (w *World) stealKeys(h *Host) thief {
 	if err != nil {
 		w.Fail("load the keys of %s: %v", h.Name, err)
 	}
-	return thief{id: id, credentials: keyring.Credentials}
+	return thief{id: id, credentials: keyring.Credentials, dial: dial}
 }
 
 // reachesRaft reports whether a host's Raft responds to the thief's AppendEntries. The request has no effect, because

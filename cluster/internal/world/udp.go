@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -21,6 +22,7 @@ type packets struct {
 	changed *sync.Cond
 	waiting []packet
 	closed  bool
+	tags    []platform.Tag // nil accepts all packets
 }
 
 type packet struct {
@@ -80,6 +82,20 @@ func (s *packets) Receive(buffer []byte) (int, netip.AddrPort, error) {
 	return copy(buffer, first.data), first.from, nil
 }
 
+// AcceptOnly implements platform.Packets.
+func (s *packets) AcceptOnly(tags []platform.Tag) error {
+	w := s.owner.host.world
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s.tags = tags
+	return nil
+}
+
+// accepts reports whether a packet passes the socket's filter. The caller holds the world's mu.
+func (s *packets) accepts(p packet) bool {
+	return s.tags == nil || slices.ContainsFunc(s.tags, func(tag platform.Tag) bool { return bytes.HasPrefix(p.data, tag[:]) })
+}
+
 // Send implements platform.Packets.
 func (s *packets) Send(data []byte, to netip.AddrPort) error {
 	w := s.owner.host.world
@@ -108,7 +124,7 @@ func (n *network) send(p packet, to netip.AddrPort) {
 func (n *network) arrive(p packet, to netip.AddrPort) {
 	n.world.mu.Lock()
 	defer n.world.mu.Unlock()
-	if s := n.packets[to]; s != nil && len(s.waiting) < receiveBuffer && s.owner.host.udpBlocked == 0 {
+	if s := n.packets[to]; s != nil && s.accepts(p) && len(s.waiting) < receiveBuffer && s.owner.host.udpBlocked == 0 {
 		s.waiting = append(s.waiting, p)
 		s.changed.Broadcast()
 	}

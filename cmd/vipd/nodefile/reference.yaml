@@ -57,8 +57,8 @@ socket_mode: "0660"
 #labels: {rack: a, site: north}
 
 # Whether this node is a witness, like `vipd --witness`. A witness votes, so that two hosts survive the loss of one, but
-# never holds an address. It needs no privileges, no nftables and no access to the service network. Like every voter, it
-# must be trusted as much as the hosts.
+# never holds an address. It needs no privileges, no nftables and no access to the service network. It cannot configure
+# the hosts, but a compromised witness can cause an outage or split brain.
 witness: false
 
 # What keeps this host from serving a virtual IP after its lease has expired:

@@ -55,6 +55,15 @@ func TestPassword(t *testing.T) {
 	}
 }
 
+func TestEveryPageNeedsThePassword(t *testing.T) {
+	h := routes(nil, newGuard(Options{Password: "a hash"}, nil))
+	for _, path := range []string{"/", "/content", "/event/1", "/metrics"} {
+		if got := get(h, path); got != http.StatusUnauthorized {
+			t.Errorf("%s without a password: got status %d", path, got)
+		}
+	}
+}
+
 // A client that sends a guess and disconnects leaves nothing behind in the queue for bcrypt.
 func TestGuessOfClosedConnectionIsDropped(t *testing.T) {
 	g := newGuard(Options{Password: "a hash"}, nil)
