@@ -51,13 +51,12 @@ type History struct {
 // New returns a History that records nothing before Run.
 func New(o Options) *History {
 	node := o.Self.Node
+	lastLoss := func() lease.QuorumLoss { return o.Lease.Status().LastLoss }
 	outages := NewOutages(OutagesOptions{
-		Node: node, Clock: o.Clock, Snapshot: o.Snapshot,
+		Node: node, Clock: o.Clock, Snapshot: o.Snapshot, LastLoss: lastLoss,
 		Triggers: []*loop.Topic{o.Health.Changed.Later(), o.ActiveChanged.Later()},
 	})
-	explainer := &Explainer{
-		Self: o.Self, Health: o.Health, LastLoss: func() lease.QuorumLoss { return o.Lease.Status().LastLoss },
-	}
+	explainer := &Explainer{Self: o.Self, Health: o.Health, LastLoss: lastLoss}
 	return &History{
 		Recorder: NewRecorder(RecorderOptions{
 			Node:     node,

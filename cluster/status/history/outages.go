@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
@@ -25,6 +26,8 @@ type OutagesOptions struct {
 	Clock platform.Clock
 	// Snapshot returns the input of a snapshot.
 	Snapshot func() status.Input
+	// LastLoss returns this node's latest loss of its lease.
+	LastLoss func() lease.QuorumLoss
 	// Triggers are notified when the state of a group may have changed.
 	Triggers []*loop.Topic
 }
@@ -40,6 +43,7 @@ type Outages struct {
 
 	mu        sync.Mutex
 	sampledAt promise.Instant
+	seenLoss  promise.Instant // the start of the latest loss of the lease at that time
 	groups    map[string]*timeline
 	finished  []outage
 }
@@ -79,14 +83,15 @@ func NewOutages(opts OutagesOptions) *Outages {
 func (o *Outages) Run(ctx context.Context) error {
 	loop.Run(ctx, o.wake, func() time.Duration {
 		began := time.Now()
-		o.sample(o.opts.Snapshot(), o.opts.Clock.Now())
+		loss := o.opts.LastLoss()
+		o.sample(o.opts.Snapshot(), loss, o.opts.Clock.Now())
 		loop.Sleep(ctx, min(restFactor*time.Since(began), batchDelay/2))
 		return loop.UntilTick()
 	})
 	return nil
 }
 
-func (o *Outages) sample(in status.Input, now promise.Instant) {
+func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, now promise.Instant) {
 	view := in.State
 	if self := view.Nodes[o.opts.Node]; self == nil || self.IsWitness() {
 		return
@@ -97,6 +102,9 @@ func (o *Outages) sample(in status.Input, now promise.Instant) {
 	// A node that was stalled or has no quorum cannot tell what has happened since its previous snapshot.
 	isContinuous := in.Local.Lease > 0 && now.Sub(o.sampledAt) <= 2*loop.Tick
 	o.sampledAt = now
+	// After a stall, a node can regain its lease and its groups before the next snapshot.
+	missedLoss := loss.Since != o.seenLoss && loss.Duration() > 0
+	o.seenLoss = loss.Since
 	maps.DeleteFunc(o.groups, func(name string, _ *timeline) bool { return view.Groups[name] == nil })
 	o.finished = slices.DeleteFunc(o.finished, func(ended outage) bool { return view.Groups[ended.group] == nil })
 
@@ -113,6 +121,10 @@ func (o *Outages) sample(in status.Input, now promise.Instant) {
 			o.groups[name] = &timeline{}
 		}
 		t := o.groups[name]
+		if missedLoss && t.current.Works && t.current.Holder == o.opts.Node {
+			t.current.Works = false
+			t.last.until = min(t.last.until, loss.Since)
+		}
 		t.follow(services, name, now, isContinuous)
 		o.advance(t, view, name, services.Of(name), now)
 	}
