@@ -106,6 +106,7 @@ func (c *testCluster) commit(commands ...state.Command) {
 	for _, n := range c.nodes {
 		if !n.stopped {
 			n.step(n.applyView)
+			n.writers.Wait() // A step may start a write, which then takes a step of its own.
 		}
 	}
 }
