@@ -133,6 +133,19 @@ func TestHostileGossipDoesNotReachMemberlist(t *testing.T) {
 	}
 }
 
+// Any encrypted response would let a stranger pass for a member by replaying it.
+func TestStrangerGetsNoResponse(t *testing.T) {
+	conn, err := net.Dial("tcp", start(t, "a", 1, nil).address)
+	check(t, err)
+	defer conn.Close()
+	label := labelOf("test")
+	_, err = conn.Write(append([]byte{hasLabelMsg, byte(len(label))}, label+"??"...))
+	check(t, err)
+	if response, _ := io.ReadAll(conn); len(response) > 0 {
+		t.Errorf("the node responded with %d bytes", len(response))
+	}
+}
+
 func (o GossipOptions) onAnyPort() GossipOptions {
 	o.Port = 0
 	return o

@@ -101,13 +101,29 @@ func isExpected(message []byte) bool {
 	case pingMsg, indirectPingMsg, ackMsg, nackMsg, suspectMsg, aliveMsg, deadMsg, errMsg:
 		return true
 	case pushPullMsg:
-		var header struct{ Nodes, UserStateLen int }
-		err := codec.NewDecoderBytes(message[1:], &codec.MsgpackHandle{}).Decode(&header)
-		return err == nil && header.Nodes <= maxPushedNodes && header.UserStateLen == 0
+		return isExpectedState(message[1:])
 	case compoundMsg:
 		return arePartsExpected(message)
 	}
 	return false
+}
+
+// isExpectedState is isExpected for the body of an exchange of state. memberlist reads the versions of each node without
+// checking their number.
+func isExpectedState(body []byte) bool {
+	const versions = 6
+	decoder := codec.NewDecoderBytes(body, &codec.MsgpackHandle{})
+	var header struct{ Nodes, UserStateLen int }
+	if decoder.Decode(&header) != nil || header.Nodes > maxPushedNodes || header.UserStateLen != 0 {
+		return false
+	}
+	for range header.Nodes {
+		var node struct{ Vsn []byte }
+		if decoder.Decode(&node) != nil || len(node.Vsn) != versions {
+			return false
+		}
+	}
+	return true
 }
 
 // arePartsExpected is isExpected for a compound message. memberlist never nests those.
@@ -157,6 +173,15 @@ func (s *filteredStream) Read(b []byte) (int, error) {
 	n := copy(b, s.accepted)
 	s.accepted = s.accepted[n:]
 	return n, nil
+}
+
+// Write implements net.Conn. It refuses to respond to a peer that has not authenticated. memberlist would send it an
+// encrypted error, which the peer could replay as an authentic message.
+func (s *filteredStream) Write(b []byte) (int, error) {
+	if s.failures != nil {
+		return 0, errNotAuthentic
+	}
+	return s.Conn.Write(b)
 }
 
 // logRejection logs the peer if the filter has rejected it.
