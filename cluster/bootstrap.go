@@ -190,7 +190,9 @@ func (n *Node) joinListed(
 // applyFirstSpec applies the node file's specification if the cluster has none yet.
 func (n *Node) applyFirstSpec(ctx context.Context, m *wiring.Member) (waits string, err error) {
 	view := m.View()
-	if view.SpecIndex != 0 || view.Rejected != "" || m.Me(view) == nil {
+	// Unlike SpecIndex, the serial number cannot be forged.
+	hasSpecification := view.Signature.Serial != 0 || view.Rejected != ""
+	if hasSpecification || m.Me(view) == nil {
 		return "", nil
 	}
 	c, err := n.options.Bootstrap(ctx)

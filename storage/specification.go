@@ -10,7 +10,7 @@ import (
 // AcceptedSpecification is the newest specification whose signature this host has verified. [Dir.ForgetCluster] keeps
 // it, because a witness can make a host replace its data, and must not get an older specification accepted in that way.
 type AcceptedSpecification struct {
-	Cluster       string          `json:"cluster"`
+	Cluster       string          `json:"cluster"` // the ID before any recovery
 	Specification json.RawMessage `json:"specification"`
 }
 

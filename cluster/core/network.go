@@ -108,7 +108,6 @@ func (c *Core) openRaft() (err error) {
 	}
 	c.verifier = signing.NewVerifier(signing.VerifierOptions{
 		Self:       c.Self,
-		Cluster:    c.Identity.ClusterID,
 		OriginalID: membership.OriginalID(c.Identity.ClusterID),
 		Keyring:    c.Keyring,
 		Dir:        c.options.Dir,

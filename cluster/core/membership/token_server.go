@@ -142,7 +142,7 @@ func (s *TokenServer) findToken(
 	switch {
 	case wantsSecret && slices.Contains(view.Signature.SpentTokens, hash):
 		return "", false, state.ErrNoToken
-	case wantsSecret && trust.TicketHasExpired(request.Key, time.Now()):
+	case trust.TicketHasExpired(request.Key, time.Now()):
 		return "", false, state.ErrTokenExpired
 	}
 	return hash, hash == witnessHash, nil

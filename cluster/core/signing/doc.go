@@ -5,7 +5,7 @@
 // and every host checks that signature before a committed state becomes its view ([Verifier]). The signature covers the
 // groups, the checks, a serial number and the spent join tokens.
 //
-// A host accepts a specification only if its serial number is higher than that of the last one, which the host keeps on
+// A host accepts a specification only if it is not older than the last one, which the host keeps on
 // its disk. Otherwise the host's view has the rest of the committed state with the last accepted specification. The
 // replicated state is not affected, and stays the same on all nodes.
 package signing

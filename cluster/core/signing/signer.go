@@ -6,20 +6,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 )
 
-const (
-	// maxAttempts limits how often a command is signed again because another one came first.
-	maxAttempts = 10
-	// maxSpentTokens is how many spent tokens are remembered. Older ones are stopped only by their expiry.
-	maxSpentTokens = 64
-	// maxIndexAsSerial keeps a forged index from exhausting the serial numbers.
-	maxIndexAsSerial = 1 << 62
-)
+// maxAttempts limits how often a command is signed again because another one came first.
+const maxAttempts = 10
 
 // Signer commits the commands that change the specification or its signature. Its methods fail on a witness.
 type Signer struct {
@@ -51,15 +46,25 @@ func (s *Signer) Restore(ctx context.Context, restore state.Restore) error {
 	})
 }
 
-// SpendToken records that the token with a hash must never be exchanged for the secret, whatever the log says later.
+// SpendToken records that the token with a hash must never be exchanged for the secret, whatever the log says later. The
+// serial number stays, as in SignAgain.
 func (s *Signer) SpendToken(ctx context.Context, hash string) error {
 	return s.commit(ctx, func(view *state.State) (state.Command, error) {
-		signature := successorOf(view)
+		signature := view.Signature
 		if !slices.Contains(signature.SpentTokens, hash) {
-			spent := append(slices.Clone(signature.SpentTokens), hash)
-			signature.SpentTokens = spent[max(0, len(spent)-maxSpentTokens):]
+			signature.SpentTokens = append(slices.Clone(signature.SpentTokens), hash)
 		}
 		return s.signAccepted(view, signature)
+	})
+}
+
+// Supersede makes the accepted specification the newest. After a recovery, it outdates those that only lost nodes had.
+func (s *Signer) Supersede(ctx context.Context) error {
+	return s.commit(ctx, func(view *state.State) (state.Command, error) {
+		if view.Signature.Serial == 0 {
+			return s.signAccepted(view, view.Signature) // There is no specification yet.
+		}
+		return s.signAccepted(view, successorOf(view))
 	})
 }
 
@@ -90,10 +95,10 @@ func (s *Signer) signAccepted(view *state.State, signature state.Signature) (sta
 	return state.Command{SetGroups: &set}, nil
 }
 
-// successorOf returns the signature that follows that of a view, without MACs. The Raft index exceeds all serial numbers
-// so far, even those that this host has not accepted.
+// successorOf returns the signature that follows that of a view, without MACs. The time puts it after those that this host
+// has never seen too, as far as the hosts' clocks agree.
 func successorOf(view *state.State) state.Signature {
-	serial := max(view.Signature.Serial+1, min(view.Index, maxIndexAsSerial))
+	serial := max(view.Signature.Serial+1, uint64(max(time.Now().UnixMilli(), 0)))
 	return state.Signature{Serial: serial, SpentTokens: view.Signature.SpentTokens}
 }
 

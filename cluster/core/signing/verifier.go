@@ -26,8 +26,7 @@ const saveRetry = time.Minute
 
 // VerifierOptions configure a [Verifier].
 type VerifierOptions struct {
-	Self    state.Identity
-	Cluster string // the cluster's ID
+	Self state.Identity
 	// OriginalID is the cluster's ID before any recovery. Signatures are valid only in that cluster.
 	OriginalID string
 	Keyring    *trust.Keyring
@@ -46,16 +45,9 @@ type Verifier struct {
 	logged   uint64 // the State.SignedAt whose rejection was logged last
 }
 
-type hashed struct {
-	state.Specification
-	digest digest
-}
-
-func hash(s state.Specification) hashed { return hashed{s, digestOf(s)} }
-
 // NewVerifier returns a Verifier that continues from the specification in the data directory.
 func NewVerifier(o VerifierOptions) *Verifier {
-	saved, err := load(o.Dir, o.Cluster)
+	saved, err := load(o.Dir, o.OriginalID)
 	if err != nil {
 		o.Log.Warn("cannot read the last accepted specification; any signed one is accepted now", "error", err)
 	}
@@ -74,16 +66,6 @@ func load(dir *storage.Dir, cluster string) (state.Specification, error) {
 		return state.SpecificationOf(nil, nil), err
 	}
 	return s, nil
-}
-
-// CarryOver keeps the accepted specification of a host whose cluster gets a new ID in a recovery.
-func CarryOver(dir *storage.Dir, from, to string) error {
-	saved, err := dir.Specification()
-	if err != nil || saved.Cluster != from {
-		return err
-	}
-	saved.Cluster = to
-	return dir.SaveSpecification(saved)
 }
 
 // Verify returns the view for a committed state: the state itself, or a copy with the last accepted specification. A
@@ -105,7 +87,7 @@ func (v *Verifier) Verify(committed, previous *state.State) *state.State {
 
 	reason := v.objection(v.seen)
 	if reason == "" {
-		if v.seen.Index != v.accepted.Index || v.seen.Signature.Serial != v.accepted.Signature.Serial {
+		if !v.seen.isSameAs(v.accepted) || v.seen.Index != v.accepted.Index {
 			loop.Wake(v.unsaved)
 		}
 		v.accepted = v.seen
@@ -120,13 +102,10 @@ func (v *Verifier) Verify(committed, previous *state.State) *state.State {
 
 // objection returns why a specification is unacceptable, or "". The caller holds mu.
 func (v *Verifier) objection(offered hashed) string {
-	signature := offered.Signature
-	accepted := v.accepted.Signature
-	isUnchanged := offered.digest == v.accepted.digest && signature.Serial == accepted.Serial &&
-		slices.Equal(signature.SpentTokens, accepted.SpentTokens)
-	if isUnchanged {
+	if offered.isSameAs(v.accepted) {
 		return "" // The secret that signed it may have been replaced since.
 	}
+	signature := offered.Signature
 	signed := message(v.options.OriginalID, offered.digest, signature)
 	hasSigned := func(secret trust.Secret) bool {
 		return hmac.Equal(signature.MACs[secret.Fingerprint()], secret.SpecificationMAC(signed))
@@ -134,7 +113,7 @@ func (v *Verifier) objection(offered hashed) string {
 	switch {
 	case !slices.ContainsFunc(v.options.Keyring.All(), hasSigned):
 		return notSigned
-	case signature.Serial <= accepted.Serial:
+	case !offered.follows(v.accepted):
 		return notNewer
 	}
 	return ""
@@ -169,5 +148,5 @@ func (v *Verifier) save() error {
 	if err != nil {
 		return err
 	}
-	return v.options.Dir.SaveSpecification(storage.AcceptedSpecification{Cluster: v.options.Cluster, Specification: text})
+	return v.options.Dir.SaveSpecification(storage.AcceptedSpecification{Cluster: v.options.OriginalID, Specification: text})
 }

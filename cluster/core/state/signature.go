@@ -12,9 +12,9 @@ var ErrSignatureOutdated = errors.New("the specification or the secret was chang
 // Signature proves that a host has approved a specification. The state only stores it. Each host verifies it outside
 // [State.Apply], because a witness cannot; see package signing.
 type Signature struct {
-	// Serial is higher for each later specification.
+	// Serial is higher for each later specification, and 0 before the first.
 	Serial uint64 `json:"serial"`
-	// SpentTokens has the hashes of tokens that must never again be exchanged for the secret, oldest first. The signature
+	// SpentTokens has the hashes of tokens that must never again be exchanged for the secret. The signature
 	// covers them, so a witness cannot revive such a token.
 	SpentTokens []string `json:"spent_tokens,omitempty"`
 	// MACs has a message authentication code for each secret that the host had, by the secret's fingerprint.
