@@ -37,17 +37,20 @@
   failed_when: vipd_status.stdout | length == 0  # The exit code is the cluster's health.
 
 # The first wait stops the rollout if an earlier node has not come back. A node that runs a VRRP router refuses
-# restart-hold, and hands over its groups instead.
+# restart-hold, and hands over its groups instead. Only then does a group need another node that can take over.
 - name: Restart the daemon, one node at a time
   ansible.builtin.shell: |
     set -e
     {% if (vipd_status.stdout | from_json).cluster is defined %}
     vipctl status --wait --timeout 2m
-    {% if not vipd_force | bool %}
-    vipctl drain --dry-run {{ (vipd_status.stdout | from_json).node | quote }} ||
-      { echo "set vipd_force=true to restart this node anyway" >&2; exit 1; }
-    {% endif %}
+    {% if vipd_force | bool %}
     vipctl restart-hold 20s || true
+    {% else %}
+    refuse() { printf '%s\nset vipd_force=true to restart this node anyway\n' "$outage" >&2; exit 1; }
+    outage=$(vipctl drain --dry-run {{ (vipd_status.stdout | from_json).node | quote }} 2>&1) && outage=
+    case $outage in *"would have no quorum"*) refuse ;; esac
+    vipctl restart-hold 20s || [ -z "$outage" ] || refuse
+    {% endif %}
     systemctl restart vipd
     vipctl status --wait --timeout 2m
     {% else %}
