@@ -15,7 +15,7 @@ BUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
 TEST := go test -timeout 1h -vet=off -ldflags=-s
 
 .DEFAULT_GOAL := help
-.PHONY: help build install package release keep repository test test-unit test-race test-pure test-world test-e2e test-long test-release overlay search replay lint demo chaos fuzz bench compare setup clean
+.PHONY: help build install package release keep repository test in-real-time in-virtual-time test-unit test-race test-pure test-world test-e2e test-long test-release overlay search replay lint demo chaos fuzz bench compare setup clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -55,7 +55,18 @@ repository: ## add bin/release to the apt and dnf repositories in REPOSITORY (bi
 	@.ci/setup repository
 	@packaging/repository "$(REPOSITORY)" "$(URL)" $(KEY)
 
-test: test-unit test-e2e ## run all tests; those that need root are skipped without it, unless CI=true
+# Two lanes run in parallel. The tests in real time mostly wait. Those in virtual time get the CPU time that is left.
+test: ## run all tests; those that need root are skipped without it, unless CI=true
+	@.ci/setup test
+	@$(MAKE) --no-print-directory -j2 --output-sync=target in-real-time in-virtual-time
+
+in-real-time:
+	@$(MAKE) --no-print-directory test-race
+	@$(MAKE) --no-print-directory test-e2e
+
+in-virtual-time:
+	@chrt --idle 0 $(MAKE) --no-print-directory test-world
+	@chrt --idle 0 $(MAKE) --no-print-directory test-pure
 
 # The two run in parallel, because the tests with the race detector mostly wait while the others are CPU-bound.
 test-unit: ## test the packages, with the race detector, and clusters in virtual time
