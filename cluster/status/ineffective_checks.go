@@ -18,8 +18,8 @@ func IneffectiveChecks(groups []state.Group, checks []state.Check) (warnings []s
 	for _, g := range groups {
 		for _, use := range g.Checks {
 			i := slices.IndexFunc(checks, func(c state.Check) bool { return c.Name == use.Name })
-			// The effect of a file check depends on its number, and a reversed check is not meant to fail.
-			if i < 0 || use.Weight == 0 || use.Reverse || checks[i].File != "" {
+			// A file check multiplies its weight by the number in the file, which can be as large as necessary.
+			if i < 0 || use.Weight == 0 || checks[i].File != "" {
 				continue
 			}
 			if holder := staysOn(g, use, checks[i]); holder != "" {
@@ -60,7 +60,7 @@ func staysOn(g state.Group, use state.CheckUse, c state.Check) string {
 		all := placement.Health{}
 		for _, node := range nodes {
 			result := check.Status{State: check.OK}
-			if node == failing {
+			if (node == failing) != use.Reverse { // A reversed check counts against a node when it passes.
 				result.State = check.Failing
 			}
 			report := health.Report{Incarnation: node, Interfaces: interfaces, Checks: map[string]check.Status{c.Name: result}}

@@ -445,5 +445,9 @@ func TestIneffectiveChecks(t *testing.T) {
 		if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
 			t.Errorf("%+v: got the warnings %q", tt, got)
 		}
+		g.Checks[0].Reverse = true
+		if reversed := IneffectiveChecks([]state.Group{g}, []state.Check{clustertest.CheckNamed("nginx")}); (len(reversed) == 0) != (tt.want == "") {
+			t.Errorf("%+v, reversed: got the warnings %q", tt, reversed)
+		}
 	}
 }

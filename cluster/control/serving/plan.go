@@ -29,6 +29,8 @@ type observation struct {
 	groups    map[string]*state.Group
 	fitness   placement.NodeHealth
 	deadLinks map[string]bool // interfaces without a working port
+	// hasFailingCheck reports whether a check of a group fails on this node, even one that only lowers its priority.
+	hasFailingCheck func(*state.Group) bool
 	// suspended has the groups that this node must not hold for now, because their prepare script has failed.
 	suspended map[string]bool
 	// scripts has the groups whose prepare or release script is running.

@@ -345,6 +345,7 @@ func (r *Reconciler) observe(cluster health.Cluster) observation {
 		granted:         r.opts.Gate.Granted(),
 		challenged:      r.opts.Lease.Challenged(),
 		leaseAcquiredAt: r.opts.Lease.Status().AcquiredAt,
+		hasFailingCheck: func(g *state.Group) bool { return cluster.Own().FailingCheck(view, g) != "" },
 		heldElsewhere:   func(group string, after promise.Instant) bool { return heldElsewhere(cluster, group, after) },
 		guardedByAll:    func(specIndex uint64) bool { return r.opts.GuardedByAll(view, specIndex) },
 	}
@@ -397,7 +398,7 @@ func (r *Reconciler) execute(o observation, p plan, actions handoverActions) lea
 		r.scripts.startPrepare(g, token)
 	}
 	for _, g := range actions.release {
-		r.scripts.startRelease(g, o.failsClients(g))
+		r.scripts.startRelease(g, o.failsClients(g) || o.hasFailingCheck(g))
 	}
 	return update
 }

@@ -67,7 +67,8 @@ func (s *serviceFailures) update(cluster health.Cluster, served map[string]uint6
 	return !maps.EqualFunc(before, s.groups, same)
 }
 
-// judge applies the verdict on a group that this node serves. The caller holds mu.
+// judge records or clears the failure of a group that this node serves. Only the node's own check starts a backoff. The
+// caller holds mu.
 func (s *serviceFailures) judge(cluster health.Cluster, g *state.Group, verdict health.ServiceVerdict) {
 	failure := serviceFailure{checks: cluster.State.ServiceChecks(g)}
 	switch {
@@ -80,7 +81,7 @@ func (s *serviceFailures) judge(cluster health.Cluster, g *state.Group, verdict 
 			s.backoffs.fail(g.Name, failure.why, cluster.Now)
 		}
 		s.groups[g.Name] = failure
-	case verdict.Own.State != check.OK:
+	case verdict.Own.State != check.OK: // The service is still starting, so an earlier failure stays on record.
 	case verdict.IsUnreachable():
 		failure.why = verdict.DescribeClients()
 		client := verdict.FailedClients[len(verdict.FailedClients)-1]

@@ -206,15 +206,19 @@ func TestPreparingHolderIsNotPreempted(t *testing.T) {
 
 // Clients are without service once a check has failed, so a release script that hangs delays the move only briefly.
 func TestHangingReleaseAfterFailedCheck(t *testing.T) {
-	Play(t, pairWithWitness, func(w *World) {
-		w.Install("/release", func(ctx context.Context, _ *Host) error {
-			<-ctx.Done()
-			return ctx.Err()
+	for _, weight := range []int{0, -20} {
+		Play(t, pairWithWitness, func(w *World) {
+			w.Install("/release", func(ctx context.Context, _ *Host) error {
+				<-ctx.Done()
+				return ctx.Err()
+			})
+			holder, standby := useServiceCheck(w, func(g *state.Group) {
+				g.Release = &state.Hook{Path: "/release", Timeout: time.Minute}
+				g.Checks[0].Weight = weight
+				g.Preempt = weight != 0
+			})
+			holder.SetService(false)
+			w.awaitHolder("g1", standby, checkFailoverTime+2*time.Second+ignoresSIGTERMFor)
 		})
-		holder, standby := useServiceCheck(w, func(g *state.Group) {
-			g.Release = &state.Hook{Path: "/release", Timeout: time.Minute}
-		})
-		holder.SetService(false)
-		w.awaitHolder("g1", standby, checkFailoverTime+2*time.Second+ignoresSIGTERMFor)
-	})
+	}
 }
