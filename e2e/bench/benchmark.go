@@ -34,7 +34,7 @@ func newBenchmarkSettings(bin string) benchmarkSettings {
 	}
 	variant := func(name string, hosts int, v vipd) setting {
 		v.bin = bin
-		return setting{id: "vipd:" + name, product: v, window: 3 * time.Second, hosts: hosts}
+		return setting{id: "vipd:" + name, product: v, window: 3 * time.Second, listingInterval: time.Second, hosts: hosts}
 	}
 	return benchmarkSettings{
 		failover: slices.Concat(
