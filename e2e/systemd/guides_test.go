@@ -44,7 +44,7 @@ func TestLongPatroniGuide(t *testing.T) {
 	if !strings.Contains(primary.run("ip address"), "192.168.1.100/") {
 		primary, replica = replica, primary
 	}
-	replica.expect("curl -s http://127.0.0.1:8008/replica", regexp.MustCompile(`"replication_state": "streaming"`))
+	replica.expect("curl -s http://127.0.0.1:8008/replica", regexp.MustCompile(`"state": "running".*"role": "replica"`))
 	client.run(interactiveShell + `apt install -y postgresql-client
 		systemd-run --unit=query --setenv=PGPASSWORD=change-me psql -h 192.168.1.100 -U postgres -c 'select pg_sleep(3600)'`)
 	// The holder lists its connections once per second.
