@@ -45,7 +45,7 @@ func TestLongPatroniGuide(t *testing.T) {
 		primary, replica = replica, primary
 	}
 	replica.expect("curl -s http://127.0.0.1:8008/replica", regexp.MustCompile(`"state": "running".*"role": "replica"`))
-	client.run(interactiveShell + `apt install -y postgresql-client
+	client.run(interactiveShell + `apt install -y postgresql
 		systemd-run --unit=query --setenv=PGPASSWORD=change-me psql -h 192.168.1.100 -U postgres -c 'select pg_sleep(3600)'`)
 	// The holder lists its connections once per second.
 	primary.expect(`runuser -u postgres -- psql -Atc "select count(*) from pg_stat_activity `+

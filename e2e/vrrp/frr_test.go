@@ -138,7 +138,12 @@ func TestLongSharesWithFRR(t *testing.T) {
 				s.Must(other.Kill())
 			}
 			r.awaitEntered("Master", 1)
-			if took := time.Since(at); took > state.LAN.Lease+f.section.AdvertInt+slack {
+			// A master that loses its quorum sends priority 0 only if its interval is at least a lease.
+			wait := f.section.AdvertInt
+			if f.section.AdvertInt < state.LAN.Lease {
+				wait = f.masterDownInterval(50)
+			}
+			if took := time.Since(at); took > state.LAN.Lease+wait+slack {
 				t.Errorf("FRR took over after %v", took)
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -77,9 +78,18 @@ func TestLongPrometheus(t *testing.T) {
 	p.checkDashboard()
 
 	slow := c.Nodes[1].Host
-	s.Must(slow.Impair(lab.Impairment{Delay: 315 * time.Millisecond, Jitter: 5 * time.Millisecond}))
-	p.await("node2 has a high latency", "VipdLeaseTight")
+	s.Must(slow.Impair(lab.Impairment{Delay: 400 * time.Millisecond, Jitter: 5 * time.Millisecond}))
+	// That latency exceeds the test's scrape timeout, so Prometheus sees the counter only after the repair.
+	manyLateRenewals := regexp.MustCompile(`vipd_lease_left_ratio_bucket\{.*le="0.2"\} \d\d`)
+	s.Await("node2 renews its lease late", func(ctx context.Context) error {
+		metrics, err := api.Call(ctx, c.Nodes[1].Client, api.MetricsRequest{})
+		if err == nil && !manyLateRenewals.Match(metrics.Text) {
+			return errors.New("fewer than ten renewals were late")
+		}
+		return err
+	})
 	s.Must(slow.Repair())
+	p.await("node2 had a high latency", "VipdLeaseTight")
 	s.Must(c.AwaitHealthy(s.Wait()))
 
 	s.Must(other.Host.Cut())
@@ -92,7 +102,8 @@ func TestLongPrometheus(t *testing.T) {
 	s.Must(api.Do(s.Wait(), other.Client, api.LeaveRequest{Force: true}))
 	p.await("the second cluster is gone")
 
-	for range 4 {
+	// The three nodes take turns, and a node does not count the move that its own death causes.
+	for range 6 {
 		holder, err := c.Holder(s.Wait(), "web")
 		s.Must(err)
 		s.Must(holder.Kill())
