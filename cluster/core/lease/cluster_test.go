@@ -106,7 +106,6 @@ func (c *testCluster) commit(commands ...state.Command) {
 	for _, n := range c.nodes {
 		if !n.stopped {
 			n.step(n.applyView)
-			n.writers.Wait() // A step may start a write, which then takes a step of its own.
 		}
 	}
 }
@@ -221,6 +220,10 @@ func (n *testNode) restartAndAdopt() {
 func (n *testNode) extendLease(d time.Duration) {
 	n.cluster.commit(state.Command{ExtendLease: &state.ExtendLease{Node: n.self.Node, Lease: d}})
 	n.ExtendUntil(n.clock.in(d))
+	// Each voter stores the longer lease in the background, and then takes a step.
+	for _, voter := range n.cluster.nodes {
+		voter.writers.Wait()
+	}
 }
 
 // want sets the node's place in line for addresses.
