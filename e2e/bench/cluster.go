@@ -61,8 +61,8 @@ func (c *cluster) form(ctx context.Context) error {
 	if err := os.Mkdir(c.powerSwitchDir(), 0o755); err != nil {
 		return err
 	}
-	// The machines see this directory as /run/shared, like shared storage.
-	if err := os.Mkdir(filepath.Join(c.lab.Dir, "shared"), 0o755); err != nil {
+	// The machines see this directory as /run/common-storage, like shared storage.
+	if err := os.Mkdir(filepath.Join(c.lab.Dir, "common-storage"), 0o755); err != nil {
 		return err
 	}
 	c.services.Go(func() { c.servePowerSwitch(ctx) })

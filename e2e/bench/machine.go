@@ -44,8 +44,8 @@ done
 mount -t proc proc /proc
 mount -t tmpfs run /run
 mount -t tmpfs shm /dev/shm
-mkdir /run/lock /run/power-off /run/shared
-mount --bind ../shared /run/shared
+mkdir /run/lock /run/power-off /run/common-storage
+mount --bind ../common-storage /run/common-storage
 mount --bind ../power-off /run/power-off
 echo "$1" >/proc/sys/kernel/hostname
 shift

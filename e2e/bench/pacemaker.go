@@ -55,7 +55,7 @@ const pacemakerResources = `<resources>
         <nvpair id="tickle-ip" name="ip" value="%[1]s"/>
         <nvpair id="tickle-protocol" name="protocol" value="tcp"/>
         <nvpair id="tickle-port" name="portno" value="%[3]d"/>
-        <nvpair id="tickle-dir" name="tickle_dir" value="/run/shared"/>
+        <nvpair id="tickle-dir" name="tickle_dir" value="/run/common-storage"/>
       </instance_attributes>
       <operations>
         <op id="tickle-monitor" name="monitor" interval="%[2]s"/>
