@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/memberlist"
+
 	"vipd/cluster/platform"
 )
 
@@ -76,13 +78,7 @@ func TestRestartUnderForgedFlood(t *testing.T) {
 
 // Nothing reads the socket here, like a daemon that is busy. The flood would fill its buffer several times.
 func TestJunkCannotCrowdOutAMember(t *testing.T) {
-	loopback := netip.MustParseAddr("127.0.0.1")
-	log := slog.New(slog.DiscardHandler)
-	transport, err := newTransport(GossipOptions{
-		Listen: loopback, Key: key, Cluster: "test", Logger: log, Network: platform.HostNetwork(log),
-	}, nil)
-	check(t, err)
-	defer func() { check(t, transport.Shutdown()) }()
+	transport := idleTransport(t, nil)
 	stranger, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(transport.advertised))
 	check(t, err)
 	defer stranger.Close()
@@ -123,9 +119,7 @@ func TestHostileGossipDoesNotReachMemberlist(t *testing.T) {
 	_, _ = io.Copy(io.Discard, conn) // The node hangs up when it has handled the stream.
 	b.deliver(a, []byte("still alive"))
 
-	idle, err := newTransport(a.delegate.options.onAnyPort(), a.keyring)
-	check(t, err)
-	defer func() { check(t, idle.Shutdown()) }()
+	idle := idleTransport(t, a.keyring)
 	packet := gcm.Seal([]byte{encryptionVersion}, nil, hugeUserMessage, label)
 	idle.passToMemberlist(slices.Concat(withLabel, packet), idle.advertised)
 	if len(idle.PacketCh()) > 0 {
@@ -146,22 +140,22 @@ func TestStrangerGetsNoResponse(t *testing.T) {
 	}
 }
 
-func (o GossipOptions) onAnyPort() GossipOptions {
-	o.Port = 0
-	return o
+// idleTransport returns a transport on loopback whose sockets are not being read.
+func idleTransport(t *testing.T, keyring *memberlist.Keyring) *transport {
+	log := slog.New(slog.DiscardHandler)
+	transport, err := newTransport(GossipOptions{
+		Listen: netip.MustParseAddr("127.0.0.1"), Key: key, Cluster: "test", Logger: log, Network: platform.HostNetwork(log),
+	}, keyring)
+	check(t, err)
+	t.Cleanup(func() { check(t, transport.Shutdown()) })
+	return transport
 }
 
 // A stream can carry a megabyte before it is authenticated, so a source that keeps failing is no longer read.
 func TestFailingStreamsAreThrottled(t *testing.T) {
-	loopback := netip.MustParseAddr("127.0.0.1")
-	log := slog.New(slog.DiscardHandler)
-	transport, err := newTransport(GossipOptions{
-		Listen: loopback, Key: key, Cluster: "test", Logger: log, Network: platform.HostNetwork(log),
-	}, nil)
-	check(t, err)
+	transport := idleTransport(t, nil)
 	transport.failures = platform.NewRateLimiter(0.5) // a burst of one
 	transport.readers.Go(transport.acceptStreams)
-	defer func() { check(t, transport.Shutdown()) }()
 
 	// isRead sends garbage from an address, and reports whether the transport passes the stream on.
 	isRead := func(from net.IP) bool {
