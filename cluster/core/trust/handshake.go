@@ -60,7 +60,7 @@ func baseConfig(protos ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		NextProtos: protos,
-		// The client chooses among these, and the NIST curves would cost the server up to ten times as much.
+		// The client chooses among these, and a handshake with P-521 would cost the server about twice as much.
 		CurvePreferences: []tls.CurveID{tls.X25519MLKEM768, tls.X25519},
 		// A resumed session would remain valid after a rotation of the secret.
 		SessionTicketsDisabled: true,
