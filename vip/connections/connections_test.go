@@ -1,6 +1,7 @@
 package connections
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -196,6 +197,31 @@ func TestTickleResetsWaitingClients(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Right after an IPv6 address has been added, the host can send from it but cannot receive the reply to a neighbour
+// solicitation. A tickle at that moment would cut the client off until the next solicitation.
+func TestTickleWaitsUntilTheAddressReceives(t *testing.T) {
+	l := newTCPLab(t)
+	list := List{Local: netip.MustParseAddr("fd00::100")}
+	list.Add(80, netip.MustParseAddrPort("[fd00::2]:40000"))
+	link, err := netlink.LinkByName("eth0")
+	l.must(err)
+	l.must(awaitLocalRoute(t.Context(), list.Local, link))
+	nstest.IP(t, "-6 route del table local fd00::100")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := Tickle(ctx, "eth0", list); !errors.Is(err, context.Canceled) {
+		t.Errorf("Tickle() = %v, want it to wait until it is canceled", err)
+	}
+	neighbours, err := netlink.NeighList(link.Attrs().Index, netlink.FAMILY_V6)
+	l.must(err)
+	for _, neighbour := range neighbours {
+		if neighbour.State == netlink.NUD_INCOMPLETE {
+			t.Errorf("the host cannot reach %s until it solicits it again", neighbour.IP)
+		}
 	}
 }
 

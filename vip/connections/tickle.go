@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/net/bpf"
@@ -19,6 +20,9 @@ const (
 
 	// sendBuffer has room for the segments that wait for neighbour discovery, which takes seconds if a peer is gone.
 	sendBuffer = 4 << 20
+
+	// localRouteTimeout is how long the kernel may take to finish adding an IPv6 address.
+	localRouteTimeout = time.Second
 
 	tcpHeaderSize = 20
 	flagSYN       = 0x02
@@ -45,6 +49,9 @@ func Tickle(ctx context.Context, interfaceName string, list List) error {
 		return fmt.Errorf("open a raw socket on %s: %w", list.Local, err)
 	}
 	defer unix.Close(fd)
+	if err := awaitLocalRoute(ctx, list.Local, link); err != nil {
+		return err
+	}
 
 	pace := pacer{perBurst: ticklesPerBurst}
 	for port, peer := range list.All() {
@@ -57,6 +64,30 @@ func Tickle(ctx context.Context, interfaceName string, list List) error {
 		}
 	}
 	return nil
+}
+
+// awaitLocalRoute waits until the host receives packets for one of its addresses.
+//
+// Linux adds the local route of an IPv6 address from a work queue, even without duplicate address detection. A segment that
+// is sent earlier causes a neighbour solicitation from the address, and the host drops the reply. All traffic to that
+// neighbour, which may be the gateway, would then wait a second for the next solicitation.
+func awaitLocalRoute(ctx context.Context, local netip.Addr, link netlink.Link) error {
+	if local.Is4() {
+		return nil
+	}
+	isLocal := func(r netlink.Route) bool { return r.Type == unix.RTN_LOCAL }
+	for deadline := time.Now().Add(localRouteTimeout); time.Now().Before(deadline); {
+		// The lookup fails while no route at all covers the address.
+		routes, _ := netlink.RouteGetWithOptions(local.AsSlice(), &netlink.RouteGetOptions{OifIndex: link.Attrs().Index})
+		if slices.ContainsFunc(routes, isLocal) {
+			return nil
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		time.Sleep(rest)
+	}
+	return fmt.Errorf("the kernel has no local route for %s", local)
 }
 
 // openSender opens a raw TCP socket that sends from a local address and receives nothing.
