@@ -39,9 +39,9 @@ const (
 	flushWindow = 100 * time.Millisecond
 	flushPause  = 20 * time.Millisecond
 
-	// A burst of grants is over when none has arrived for batchGap, or after maxBatchTime.
-	batchGap     = 4 * time.Millisecond
-	maxBatchTime = 40 * time.Millisecond
+	// A step waits for at most maxBatchTime while grants are arriving, and looks every batchPoll.
+	batchPoll    = 2 * time.Millisecond
+	maxBatchTime = 500 * time.Millisecond
 )
 
 // Lease is the part of [lease.Manager] that this package uses.
@@ -179,14 +179,11 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
 	for {
+		r.awaitGrants(ctx)
 		// The fallback goes first, so that a group that continues without a lease is not removed in between.
 		r.opts.Fallback.Step()
-		result := r.step()
-		if !result.settled {
+		if settled := r.step(); !settled {
 			loop.ResetTimer(retry, min(minRetryInterval<<min(r.retries, 8), maxRetryInterval))
-		}
-		if result.changes >= promise.PerDatagram {
-			r.awaitBatch(ctx)
 		}
 
 		select {
@@ -268,13 +265,8 @@ func (r *Reconciler) Unrecorded(view *state.State) *state.Command {
 	return &state.Command{Assign: &state.Assign{Moves: moves}}
 }
 
-type stepResult struct {
-	settled bool // no further step is needed until something changes
-	changes int  // the number of addresses that were added or removed
-}
-
-// step observes, plans and executes once.
-func (r *Reconciler) step() stepResult {
+// step observes, plans and executes once. settled reports that no further step is needed until something changes.
+func (r *Reconciler) step() (settled bool) {
 	adoptionPending := r.opts.Lease.AdoptionPending() // This comes first, so that the state is at least as new.
 	cluster := r.opts.Health.Cluster()
 	view := cluster.State
@@ -282,10 +274,10 @@ func (r *Reconciler) step() stepResult {
 	if !isFenced {
 		r.Clear()
 		r.opts.Routers.Sync(cluster, state.Allocation{}, nil)
-		return stepResult{}
+		return false
 	}
 	if adoptionPending {
-		return stepResult{}
+		return false
 	}
 	if r.Active().Groups == nil {
 		r.resumeAdopted(view)
@@ -317,10 +309,7 @@ func (r *Reconciler) step() stepResult {
 	r.publish(view.SpecIndex, actions.serve, update, o.fallback != nil)
 	r.opts.Routers.FinishStopped(cluster)
 	r.announceAgain(actions.serve)
-	return stepResult{
-		settled: update.Complete && !p.provisional && len(o.suspended) == 0,
-		changes: len(update.Added) + len(update.Removed),
-	}
+	return update.Complete && !p.provisional && len(o.suspended) == 0
 }
 
 // resumeAdopted marks the groups that the previous process left on the host as prepared.
@@ -541,15 +530,14 @@ func (r *Reconciler) announceAgain(served []state.Holding) {
 	}
 }
 
-// awaitBatch waits for the end of a burst of grants. Grants arrive one datagram at a time, and a step for each would
-// delay the next.
-func (r *Reconciler) awaitBatch(ctx context.Context) {
-	for range maxBatchTime / batchGap {
-		if !loop.Sleep(ctx, batchGap) || !loop.Woken(r.wake) {
-			break
+// awaitGrants waits while a voter has more grants for this node. They arrive one datagram per round trip, and a step for
+// each would delay the next.
+func (r *Reconciler) awaitGrants(ctx context.Context) {
+	for range maxBatchTime / batchPoll {
+		if !r.opts.Lease.Status().AwaitsGrants || !loop.Sleep(ctx, batchPoll) {
+			return
 		}
 	}
-	loop.Wake(r.wake)
 }
 
 func addressesOf(holdings ...state.Holding) []vip.Address {

@@ -116,7 +116,7 @@ func TestFallbackServesOnlyItsOwnGroups(t *testing.T) {
 	s.expectStep("after the fallback", removeFirst...)
 }
 
-// One step per datagram of grants would triple the time to take over a thousand addresses.
+// One step per datagram of grants would make the time to take over addresses quadratic in their number.
 func TestBurstOfGrantsIsAppliedTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var addresses, prefixes []string
@@ -130,15 +130,17 @@ func TestBurstOfGrantsIsAppliedTogether(t *testing.T) {
 		clustertest.Runs(t, s.reconciler.Run)
 		synctest.Wait()
 		before := s.host.sets
+		s.awaitsGrants.Store(true)
 		for datagram := range slices.Chunk(addresses, promise.PerDatagram) {
 			s.grant(datagram...)
 			time.Sleep(time.Millisecond)
 			synctest.Wait()
 		}
-		time.Sleep(2 * batchGap)
+		s.awaitsGrants.Store(false)
+		time.Sleep(batchPoll)
 		synctest.Wait()
 		clustertest.Diff(t, "addresses on the host", len(addresses), len(s.host.have))
-		clustertest.Diff(t, "updates", 2, s.host.sets-before)
+		clustertest.Diff(t, "updates", 1, s.host.sets-before)
 	})
 }
 

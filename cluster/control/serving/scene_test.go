@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,6 +24,8 @@ import (
 // scene is the reconciler of node a in a cluster of a and b. It has a real gate and server on top of a fake kernel, which records
 // its calls in order. The test plays the part of the lease.
 type scene struct {
+	awaitsGrants atomic.Bool
+
 	t          testing.TB
 	reconciler *Reconciler
 	gate       *lease.Gate
@@ -172,7 +175,7 @@ func (s *scene) grantAssigned() {
 
 // step runs one step, and returns the kernel calls since the previous one.
 func (s *scene) step() (settled bool, actions []string) {
-	settled = s.reconciler.step().settled
+	settled = s.reconciler.step()
 	actions = s.actions
 	s.actions = nil
 	return settled, actions
@@ -217,7 +220,7 @@ func (l fakeLease) Claim(wants []promise.Want)        { l.wants = wants }
 func (l fakeLease) Challenged() map[netip.Addr]bool   { return l.challenged }
 func (fakeLease) ConfirmRemoved([]netip.Addr)         {}
 func (fakeLease) MaxDowntime(string) time.Duration    { return peerDowntime }
-func (fakeLease) Status() lease.Status                { return lease.Status{} }
+func (l fakeLease) Status() lease.Status              { return lease.Status{AwaitsGrants: l.awaitsGrants.Load()} }
 func (fakeLease) Step() time.Duration                 { return time.Hour }
 func (l fakeLease) Priorities() vrrprouter.Priorities { return l.fallback }
 

@@ -202,8 +202,9 @@ func (d *fakeDisk) SetMaxLease(lease time.Duration) error {
 
 // fakeStore is a platform.RuntimeStore.
 type fakeStore struct {
-	data []byte
-	err  error
+	data    []byte
+	err     error
+	written int // bytes
 }
 
 func (s *fakeStore) Load() ([]byte, error) { return s.data, s.err }
@@ -211,6 +212,7 @@ func (s *fakeStore) Load() ([]byte, error) { return s.data, s.err }
 func (s *fakeStore) Save(data []byte) error {
 	if s.err == nil {
 		s.data = data
+		s.written += len(data)
 	}
 	return s.err
 }

@@ -152,6 +152,8 @@ type Status struct {
 	AcquiredAt promise.Instant
 	// Settled is true if a quorum has acknowledged every claim and release of this node.
 	Settled bool
+	// AwaitsGrants is true while a voter has more grants for this node than its last response had room for.
+	AwaitsGrants bool
 	// WasRegistered is true once the log has named this process as the node's daemon.
 	WasRegistered bool
 	// Replaced is true once the cluster has registered another process under this node's name.
@@ -260,6 +262,9 @@ func (m *Manager) stop() {
 	m.stepMu.Lock()
 	defer m.stepMu.Unlock()
 	m.running = false
+	if m.voter != nil && m.stateFile.isErased {
+		m.checkSaved(m.stateFile.save(m.voter.State()))
+	}
 	if !m.options.Gate.Kept() {
 		m.options.Gate.Shut()
 	}
@@ -354,6 +359,9 @@ func (m *Manager) step(input func()) {
 		messages := m.loopback
 		m.loopback = nil
 		m.deliver(messages)
+	}
+	if m.voter != nil && m.stateFile.isErased {
+		m.saveVoter()
 	}
 	m.refreshFence()
 	m.armTimer()
@@ -564,6 +572,7 @@ func (m *Manager) publishLease() {
 	m.mu.Lock()
 	m.status.Expiry = expiry
 	m.status.Settled = m.client.Settled()
+	m.status.AwaitsGrants = m.client.AwaitsGrants(m.now)
 	switch {
 	case hasLease && !hadLease:
 		m.status.AcquiredAt = m.now
@@ -673,11 +682,7 @@ func (m *Manager) stepVoter(event promise.VoterEvent) {
 	for _, action := range m.voter.Step(m.now, event) {
 		switch action := action.(type) {
 		case promise.Save:
-			if err := m.stateFile.save(m.voter.State()); err != nil {
-				// The next process would load stale state and not know of any grant made from now on.
-				m.options.Fatal.Report(fmt.Errorf("save the voter's state: %w", err))
-				m.voter = nil
-				m.amnesiaAt = m.now
+			if !m.saveVoter() {
 				return
 			}
 		case promise.StoreMaxLease:
@@ -688,6 +693,26 @@ func (m *Manager) stepVoter(event promise.VoterEvent) {
 			m.send(m.nodeOf[action.To], action)
 		}
 	}
+}
+
+// saveVoter saves the voter's state. If that would exceed the budget, it erases the state and leaves the saving to a later
+// step. It returns false if the voter has ended because neither was possible.
+func (m *Manager) saveVoter() bool {
+	if m.stateFile.hasBudget() {
+		return m.checkSaved(m.stateFile.save(m.voter.State()))
+	}
+	return m.checkSaved(m.stateFile.erase())
+}
+
+// checkSaved ends the voter after an error of the state file, and reports whether there was none. The next process would
+// load an outdated state, and not know of any grant made from now on.
+func (m *Manager) checkSaved(err error) bool {
+	if err != nil {
+		m.options.Fatal.Report(fmt.Errorf("save the voter's state: %w", err))
+		m.voter = nil
+		m.amnesiaAt = m.now
+	}
+	return err == nil
 }
 
 // storeMaxLease writes the longest lease that the voter may grant to the disk. If that fails, the voter is never told

@@ -3,6 +3,7 @@ package lease
 import (
 	"errors"
 	"math/rand/v2"
+	"net/netip"
 	"syscall"
 	"testing"
 	"time"
@@ -154,6 +155,48 @@ func TestRestartedVotersKeepTheirGrants(t *testing.T) {
 	c.node("b").restart()
 	c.node("c").restart()
 	c.expectThroughout("after b and c have restarted", 2*lease, "a: 1 2")
+}
+
+// newClusterInBurst returns a cluster whose node a has begun to claim thousands of addresses, and whose voter b has erased
+// its saved state. The claims bypass the fake host, which supports only a few addresses.
+func newClusterInBurst(t *testing.T) *testCluster {
+	c := newServingCluster(t, "a", "b", "c")
+	var wants []promise.Want
+	for i := range 4000 {
+		wants = append(wants, promise.Want{Address: netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}), Generation: 1})
+	}
+	c.node("a").holderStuck = true
+	c.node("a").Claim(wants)
+	c.run(100 * time.Millisecond)
+	clustertest.Diff(t, "bytes that b has saved in the middle of the burst", 0, len(c.node("b").store.data))
+	return c
+}
+
+// Saving the whole state for each datagram would take so long that leases expire.
+func TestBurstOfClaimsIsSavedAFewTimes(t *testing.T) {
+	c := newClusterInBurst(t)
+	clustertest.Diff(t, "a awaits grants during the burst", true, c.node("a").Status().AwaitsGrants)
+	c.run(2 * lease)
+	clustertest.Diff(t, "a awaits grants afterwards", false, c.node("a").Status().AwaitsGrants)
+	b := c.node("b")
+	if b.store.written > 5*len(b.store.data) {
+		t.Errorf("b has written %d bytes for a state of %d", b.store.written, len(b.store.data))
+	}
+	b.restart()
+	clustertest.Diff(t, "startup wait after a later crash", false, b.voter.InStartupWait())
+}
+
+func TestVoterThatEndsDuringABurstForgetsNoGrant(t *testing.T) {
+	for name, stopsCleanly := range map[string]bool{"after a crash it waits": false, "after a stop it resumes": true} {
+		t.Run(name, func(t *testing.T) {
+			b := newClusterInBurst(t).node("b")
+			if stopsCleanly {
+				b.stop()
+			}
+			b.restart()
+			clustertest.Diff(t, "startup wait", !stopsCleanly, b.voter.InStartupWait())
+		})
+	}
 }
 
 func TestRestartedHolderDoesNotWaitForItsOldLease(t *testing.T) {

@@ -14,6 +14,15 @@ import (
 // savedState or a type inside it changes.
 const stateVersion = 3
 
+// Every change saves the whole state, and thousands of claims arrive in a hundred datagrams. Saving therefore has a budget,
+// which only a burst of changes to a large state exhausts.
+const (
+	// costPerByte is about twenty times as long as a slow machine takes to save a byte.
+	costPerByte = 2 * time.Microsecond
+	// maxDebt is the cost of the bytes that may be saved at once.
+	maxDebt = 200 * time.Millisecond
+)
+
 // savedState is what a process leaves to the next one of the same boot.
 type savedState struct {
 	BootID    string
@@ -37,6 +46,9 @@ type stateFile struct {
 	dataDirID string
 	opened    uint64
 	leaseID   promise.LeaseID
+
+	paidAt   promise.Instant // when the cost of the saves so far has been paid off
+	isErased bool            // the state was erased instead of saved, for lack of budget
 }
 
 func newStateFile(o Options) stateFile {
@@ -52,7 +64,7 @@ func newStateFile(o Options) stateFile {
 
 // load returns the state of this process's immediate predecessor. found is false if there is no state that can be
 // trusted; the voter then starts as it does after a boot.
-func (f stateFile) load() (saved savedState, found bool) {
+func (f *stateFile) load() (saved savedState, found bool) {
 	data, err := f.store.Load()
 	if err == nil && len(data) > 0 {
 		saved, err = decodeState(data)
@@ -70,17 +82,36 @@ func (f stateFile) load() (saved savedState, found bool) {
 	return saved, true
 }
 
+// hasBudget reports whether the state may be saved now.
+func (f *stateFile) hasBudget() bool { return f.paidAt.Sub(f.clock.Now()) < maxDebt }
+
 // save replaces the saved state. Losing the state is safe, so save returns an error only if the next process would
 // find an outdated one.
-func (f stateFile) save(voter promise.VoterState) error {
-	err := f.store.Save(encodeState(savedState{
+func (f *stateFile) save(voter promise.VoterState) error {
+	data := encodeState(savedState{
 		BootID:    f.bootID,
 		DataDirID: f.dataDirID,
 		Opened:    f.opened,
 		Suspended: f.clock.Suspended(),
 		LeaseID:   f.leaseID,
 		Voter:     voter,
-	}))
+	})
+	f.paidAt = max(f.paidAt, f.clock.Now()).Add(time.Duration(len(data)) * costPerByte)
+	f.isErased = false
+	return f.write(data)
+}
+
+// erase discards the saved state, so that the next process starts as it does after a boot. Errors are as for save.
+func (f *stateFile) erase() error {
+	if f.isErased {
+		return nil
+	}
+	f.isErased = true
+	return f.write(nil)
+}
+
+func (f *stateFile) write(data []byte) error {
+	err := f.store.Save(data)
 	if errors.Is(err, platform.ErrStaleData) {
 		return err
 	}

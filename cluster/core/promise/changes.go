@@ -2,6 +2,7 @@ package promise
 
 import (
 	"cmp"
+	"iter"
 	"net/netip"
 	"slices"
 )
@@ -40,7 +41,7 @@ func (j *journal[T]) after(known uint64) Changes[T] {
 	if known >= j.last {
 		return Changes[T]{}
 	}
-	news := j.since(known)
+	news := smallest(PerDatagram+1, j.since(known), compareNumbers)
 	c := Changes[T]{Upto: j.last}
 	if len(news) > PerDatagram {
 		news = news[:PerDatagram]
@@ -52,13 +53,31 @@ func (j *journal[T]) after(known uint64) Changes[T] {
 	return c
 }
 
-// since returns all changes after number known, oldest first.
-func (j *journal[T]) since(known uint64) (news []numbered[T]) {
-	for _, v := range j.values {
-		if v.number > known {
-			news = append(news, v)
+// since iterates over the changes after number known, in no particular order.
+func (j *journal[T]) since(known uint64) iter.Seq[numbered[T]] {
+	return func(yield func(numbered[T]) bool) {
+		for _, v := range j.values {
+			if v.number > known && !yield(v) {
+				return
+			}
 		}
 	}
-	slices.SortFunc(news, func(a, b numbered[T]) int { return cmp.Compare(a.number, b.number) })
-	return news
+}
+
+func compareNumbers[T any](a, b numbered[T]) int { return cmp.Compare(a.number, b.number) }
+
+// smallest returns the n smallest values in ascending order. It fills a datagram from thousands of candidates far faster
+// than sorting them all would.
+func smallest[T any](n int, values iter.Seq[T], compare func(a, b T) int) (sorted []T) {
+	for value := range values {
+		if len(sorted) == n {
+			if n == 0 || compare(value, sorted[n-1]) >= 0 {
+				continue
+			}
+			sorted = sorted[:n-1]
+		}
+		at, _ := slices.BinarySearchFunc(sorted, value, compare)
+		sorted = slices.Insert(sorted, at, value)
+	}
+	return sorted
 }

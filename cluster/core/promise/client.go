@@ -94,6 +94,7 @@ type peer struct {
 	expiry          Instant       // of this voter's grants
 	grantsAcked     uint64        // the client knows the voter's grants up to this change
 	claimsAcked     uint64        // the voter knows the client's claims up to this change
+	hasMoreGrants   bool          // its latest response was full
 	renewNow        bool          // a request to this voter is due at once
 	roundTrip       time.Duration // smoothed; 0 if unknown
 }
@@ -188,6 +189,20 @@ func (c *Client) Challenged() map[netip.Addr]bool {
 // Settled reports whether a quorum of the voters has acknowledged every claim and release.
 func (c *Client) Settled() bool {
 	return c.isQuorum(func(p *peer) bool { return p.session != 0 && p.claimsAcked >= c.claims.last })
+}
+
+// AwaitsGrants reports whether a voter that still responds may have more grants for the client, and no quorum has sent all
+// of its own.
+func (c *Client) AwaitsGrants(now Instant) bool {
+	if c.isQuorum(func(p *peer) bool { return p.number >= c.round && !p.hasMoreGrants }) {
+		return false
+	}
+	for _, p := range c.peers {
+		if p.hasMoreGrants && now.Before(p.expiry) {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *Client) isQuorum(matches func(*peer) bool) bool {
@@ -434,8 +449,8 @@ func (c *Client) handleResponse(now Instant, r RenewResponse) {
 	}
 
 	moreClaims := p.claimsAcked < r.ClaimsAcked && r.ClaimsAcked < c.claims.last
-	moreGrants := p.grantsAcked < r.Grants.Upto && len(r.Grants.List) == PerDatagram
-	p.renewNow = moreClaims || moreGrants
+	p.hasMoreGrants = len(r.Grants.List) == PerDatagram
+	p.renewNow = moreClaims || (p.hasMoreGrants && p.grantsAcked < r.Grants.Upto)
 	p.number = r.Number
 	p.expiry = max(p.expiry, r.Expiry)
 	p.claimsAcked = max(p.claimsAcked, r.ClaimsAcked)

@@ -144,7 +144,7 @@ func (c *Client) State() ClientState {
 			ClaimsAcked: p.claimsAcked,
 		}
 	}
-	for _, claim := range c.claims.since(0) {
+	for _, claim := range slices.SortedFunc(c.claims.since(0), compareNumbers) {
 		a := c.addresses[claim.value.Address]
 		saved := AddressState{Claim: a.Claim, Change: claim.number, Waiting: !a.held && !a.removing}
 		if a.held {

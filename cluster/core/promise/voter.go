@@ -2,6 +2,7 @@ package promise
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -29,7 +30,8 @@ func (RenewRequest) voterEvent()    {}
 // VoterAction is an output of [Voter.Step], which the caller must perform.
 type VoterAction interface{ voterAction() }
 
-// Save stores [Voter.State] for the next process of the same boot. It must complete before the following actions.
+// Save stores [Voter.State] for the next process of the same boot, or else erases what is stored. It must complete before
+// the following actions.
 type Save struct{}
 
 // StoreMaxLease writes the longest lease that this voter may grant to the disk. The caller may do that in the
@@ -397,14 +399,9 @@ func (v *Voter) responses() []VoterAction {
 			ClaimsAcked: s.claimsAcked,
 			Grants:      s.grants.after(s.grantsAcked),
 		}
-		for _, challenger := range s.challengers {
-			r.Challengers = append(r.Challengers, challenger)
-		}
-		if room := PerDatagram - len(r.Grants.List); len(r.Challengers) > room {
-			// Sorting makes all voters report the same challengers, so that a quorum agrees on them.
-			slices.SortFunc(r.Challengers, func(a, b Claim) int { return a.Address.Compare(b.Address) })
-			r.Challengers = r.Challengers[:room]
-		}
+		// If there are too many, all voters must report the same challengers, so that a quorum agrees on them.
+		byAddress := func(a, b Claim) int { return a.Address.Compare(b.Address) }
+		r.Challengers = smallest(PerDatagram-len(r.Grants.List), maps.Values(s.challengers), byAddress)
 		actions = append(actions, r)
 	}
 	slices.SortFunc(actions, func(a, b VoterAction) int {
