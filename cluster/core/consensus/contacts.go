@@ -10,10 +10,6 @@ import (
 	"vipd/cluster/loop"
 )
 
-// unreachableAfter is how long requests to a peer must fail before appends wait for a heartbeat to get through.
-// Replacing a closed connection takes less.
-const unreachableAfter = 100 * time.Millisecond
-
 // contacts records which peers respond to the leader. The zero value is ready for concurrent use.
 type contacts struct {
 	mu    sync.Mutex
@@ -21,9 +17,9 @@ type contacts struct {
 }
 
 type contact struct {
-	lastSentAt   time.Time  // when the most recently answered request was sent
-	failingSince time.Time  // zero if the last request got a response
-	responded    loop.Topic // notified on each response
+	lastSentAt time.Time  // when the most recently answered request was sent
+	isFailing  bool       // the last request got no response
+	responded  loop.Topic // notified on each response
 }
 
 // peer returns the record of a peer. The caller holds mu.
@@ -42,24 +38,19 @@ func (c *contacts) record(id raft.ServerID, sentAt time.Time, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peer(id)
-	switch {
-	case err == nil:
+	p.isFailing = err != nil
+	if err == nil {
 		p.lastSentAt = sentAt
-		p.failingSince = time.Time{}
 		p.responded.Notify()
-	case p.failingSince.IsZero():
-		p.failingSince = time.Now()
 	}
 }
 
-// failingSince returns since when requests to a peer have been failing, or zero.
-func (c *contacts) failingSince(id raft.ServerID) time.Time {
+// reachable reports whether the last request to a peer got a response.
+func (c *contacts) reachable(id raft.ServerID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.peer(id).failingSince
+	return !c.peer(id).isFailing
 }
-
-func (c *contacts) reachable(id raft.ServerID) bool { return c.failingSince(id).IsZero() }
 
 // awaitResponse waits until a peer has responded to a request that was sent at or after since.
 func (c *contacts) awaitResponse(ctx context.Context, id raft.ServerID, since time.Time) error {
@@ -69,21 +60,20 @@ func (c *contacts) awaitResponse(ctx context.Context, id raft.ServerID, since ti
 	return loop.Await(ctx, func() (bool, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return p.failingSince.IsZero() && !p.lastSentAt.Before(since), nil
+		return !p.isFailing && !p.lastSentAt.Before(since), nil
 	}, &p.responded)
 }
 
-// awaitReachable blocks until a heartbeat reaches an unreachable peer, ctx ends, or isLeader returns false.
-//
-// Raft doubles its pause after each failed append, up to ten seconds, whereas heartbeats continue twice a second.
-// Blocking keeps the failures few, so a returning peer gets the log right after its first heartbeat.
-func (c *contacts) awaitReachable(ctx context.Context, id raft.ServerID, isLeader func() bool) {
-	if since := c.failingSince(id); since.IsZero() || time.Since(since) < unreachableAfter {
-		return
-	}
-	for isLeader() && ctx.Err() == nil && !c.reachable(id) {
+// awaitReachable blocks until a heartbeat reaches an unreachable peer. It returns false if ctx ends or isLeader returns
+// false first.
+func (c *contacts) awaitReachable(ctx context.Context, id raft.ServerID, isLeader func() bool) bool {
+	for isLeader() && ctx.Err() == nil {
+		if c.reachable(id) {
+			return true
+		}
 		waitCtx, cancel := context.WithTimeout(ctx, time.Second)
-		_ = c.awaitResponse(waitCtx, id, time.Time{}) // the loop condition tells the outcomes apart
+		_ = c.awaitResponse(waitCtx, id, time.Time{}) // the next iteration tells the outcomes apart
 		cancel()
 	}
+	return false
 }

@@ -29,18 +29,11 @@ func TestAppendsWaitForUnreachablePeer(t *testing.T) {
 				defer cancel()
 				f := &fixture{cancel: cancel}
 				var returned atomic.Bool
-				failAppend := func() {
-					returned.Store(false)
-					f.contacts.record("b", time.Now(), io.EOF)
+				f.contacts.record("b", time.Now(), io.EOF)
+				go func() {
 					f.contacts.awaitReachable(ctx, "b", func() bool { return !f.deposed.Load() })
 					returned.Store(true)
-				}
-				go failAppend()
-				synctest.Wait()
-				diff(t, "returned after a single closed connection", true, returned.Load())
-
-				time.Sleep(unreachableAfter)
-				go failAppend()
+				}()
 				time.Sleep(time.Minute)
 				diff(t, "returned while the peer is unreachable", false, returned.Load())
 

@@ -19,6 +19,7 @@ import (
 const (
 	heartbeatTimeout = time.Second
 	electionTimeout  = 2 * time.Second // leaves slow disks time to persist the term and the votes
+	commitTimeout    = time.Second     // between empty appends while the cluster is idle; see announceCommits
 	enqueueTimeout   = time.Second     // for handing a request to a leader that is busy writing
 	transferTimeout  = 2 * time.Second // for a leadership transfer
 )
@@ -110,6 +111,7 @@ func (n *Node) Start() error {
 	n.log.raft.Store(r)
 	n.goroutines.Go(n.compactLargeLog)
 	n.goroutines.Go(n.publishElections)
+	n.goroutines.Go(n.announceCommits)
 	n.goroutines.Go(n.stopOnDiskFailure)
 	return nil
 }
@@ -139,6 +141,23 @@ func (n *Node) stopOnDiskFailure() {
 	}
 }
 
+// announceCommits makes the leader append an empty entry after each change of its view, which tells the followers that the
+// change is committed. The library otherwise tells them only after commitTimeout, and a short one is most of what an idle
+// cluster costs.
+func (n *Node) announceCommits() {
+	committed := loop.Subscribe(n.Commits())
+	for {
+		select {
+		case <-n.transport.ctx.Done():
+			return
+		case <-committed:
+			if n.raft().State() == raft.Leader {
+				n.raft().Barrier(enqueueTimeout) // After a failure, the followers wait for commitTimeout.
+			}
+		}
+	}
+}
+
 // raft returns the library's instance, or nil before Start.
 func (n *Node) raft() *raft.Raft { return n.log.raft.Load() }
 
@@ -148,6 +167,7 @@ func (n *Node) config() *raft.Config {
 	c.HeartbeatTimeout = heartbeatTimeout
 	c.ElectionTimeout = electionTimeout
 	c.LeaderLeaseTimeout = heartbeatTimeout
+	c.CommitTimeout = commitTimeout
 	c.TrailingLogs = keptEntries
 	c.SnapshotThreshold = snapshotInterval
 	c.ShutdownOnRemove = false

@@ -87,20 +87,37 @@ func (t *transport) hasRole(role raft.RaftState, term uint64) bool {
 func (t *transport) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	if !isWritable(t.disk) {
-		return errDiskStuck
+	if isHeartbeat(args) {
+		return t.sendAppend(id, target, args, resp)
 	}
 	if err := t.awaitDemotionCommit(id, args); err != nil {
 		return err
+	}
+	// After an error, Raft would pause for up to ten seconds and then wait for commitTimeout. Heartbeats continue twice a
+	// second, so waiting for one brings the log to a returning peer much sooner.
+	isLeader := func() bool { return t.hasRole(raft.Leader, args.Term) }
+	for attempt := 1; ; attempt++ {
+		err := retryStale(func() error { return t.sendAppend(id, target, args, resp) })
+		if err == nil || attempt == appendAttempts || !t.contacts.awaitReachable(t.ctx, id, isLeader) {
+			return err
+		}
+	}
+}
+
+// appendAttempts limits how often an append is sent to a peer that answers heartbeats.
+const appendAttempts = 3
+
+func (t *transport) sendAppend(
+	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	if !isWritable(t.disk) {
+		return errDiskStuck
 	}
 	request := *args // Raft reuses args
 	t.log.proofFor(args).attachTo(&request)
 	sentAt := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, dialTarget(id, target), &request, resp)
 	t.contacts.record(id, sentAt, err)
-	if err != nil && !isHeartbeat(args) {
-		t.contacts.awaitReachable(t.ctx, id, func() bool { return t.hasRole(raft.Leader, args.Term) })
-	}
 	return err
 }
 
@@ -173,7 +190,7 @@ func (t *transport) TimeoutNow(
 }
 
 // retryStale repeats an idempotent call while it fails on a connection that the peer has closed. After a peer's restart
-// all pooled connections are stale, and Raft sends each vote request only once.
+// all pooled connections are stale, and Raft would not try again for seconds.
 func retryStale(call func() error) (err error) {
 	for range maxPool + 1 {
 		err = call()
