@@ -177,7 +177,7 @@ func (c *Core) openLog() {
 		Log: c.Log, Keyring: c.Keyring, Proposer: c.Proposer, Signer: c.Signer, Progress: c.Progress,
 	})
 	c.leadership = consensus.NewLeadership(c.Raft, c.configuration.Lead, c.Proposer.RaiseVersion, c.Rotator.Lead)
-	c.disk = &diskMonitor{log: c.Log, stores: c.Stores, isLeader: c.Raft.Leads}
+	c.disk = &diskMonitor{log: c.Log, stores: c.Stores}
 }
 
 // openLease creates the components that decide what this host may serve, and that enforce it.

@@ -12,10 +12,9 @@ import (
 )
 
 const (
-	// A node writes to its disk at least this often, so that it notices a hang even while Raft is idle. A leader checks
-	// more often, because it has to stop sending heartbeats.
-	leaderDiskCheck   = time.Second
-	followerDiskCheck = 3 * time.Second
+	// diskCheck is how often an idle node writes to its disk, so that it notices a hang or a failure before Raft needs the
+	// disk. A shorter interval would wear out the SD card of a typical witness.
+	diskCheck = 10 * time.Second
 
 	// reportedHang is how long a write must be stuck before the node reports it. The report changes the order of
 	// succession, which a short hang is not worth.
@@ -34,10 +33,9 @@ var ErrDiskRecovered = errors.New("the data directory is writable again")
 // A failed write stops Raft but not the member, because granting and renewing leases needs no disk. The node then
 // behaves like one whose disk hangs: it keeps the state that it has, and ignores renewals under a newer configuration.
 type diskMonitor struct {
-	log      *slog.Logger
-	stores   *storage.Raft
-	isLeader func() bool
-	changed  loop.Topic // notified when the disk fails
+	log     *slog.Logger
+	stores  *storage.Raft
+	changed loop.Topic // notified when the disk fails
 }
 
 // DiskStatus describes the disk of the data directory.
@@ -78,11 +76,7 @@ func (d *diskMonitor) Run(ctx context.Context) error {
 
 // checkIfIdle writes to the disk unless Raft has done so recently.
 func (d *diskMonitor) checkIfIdle() {
-	interval := followerDiskCheck
-	if d.isLeader() {
-		interval = leaderDiskCheck
-	}
-	if !d.stores.WroteWithin(interval) || d.stores.Voter.LastQuorumIsStale(interval) {
+	if !d.stores.WroteWithin(diskCheck) || d.stores.Voter.LastQuorumIsStale(diskCheck) {
 		d.stores.CheckDisk()
 	}
 }

@@ -134,7 +134,7 @@ func (m *Member) noQuorumReason(view *state.State) string {
 	}
 	if rolledBack := m.Raft.RolledBack(); rolledBack != nil {
 		return rolledBack.Error() + "; it is waiting for the voters that are down (if they are lost for good, run " +
-			"`vipctl remove` on another member)"
+			"`vipctl remove` on another member; if no leader is elected, run `vipctl recover` there)"
 	}
 	hasLeader := m.Raft.HasLeader()
 	if m.Joiner.Status().Joining || (hasLeader && view.Nodes[m.Self.Node] == nil) {
