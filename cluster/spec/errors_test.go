@@ -443,11 +443,11 @@ func TestValidateBoundsCounts(t *testing.T) {
 		t.Errorf("%d addresses: %v", maxAddresses, err)
 	}
 	full.Groups = append(full.Groups, group(2, 1))
-	want := "groups: there are 16385 addresses: use at most 16384"
+	want := "groups: there are 4001 addresses: use at most 4000"
 	if err := Validate(full); err == nil || err.Error() != want {
 		t.Errorf("one address too many: %v, want %s", err, want)
 	}
-	want = "groups: there are 4097 groups: use at most 4096; addresses that move together can share a group"
+	want = "groups: there are 1001 groups: use at most 1000; addresses that move together can share a group"
 	if err := Validate(Spec{Groups: make([]state.Group, maxGroups+1)}); err == nil || err.Error() != want {
 		t.Errorf("too many groups: %v, want %s", err, want)
 	}

@@ -1,4 +1,5 @@
 # This example shows every key. Only a group's name, interface and addresses are required.
+# `vipctl get` adds the key revision, with which `vipctl apply` detects changes that were made meanwhile.
 
 # A group is a set of virtual IPs that always stay together on one node, the holder.
 groups:

@@ -18,8 +18,8 @@ const (
 
 // Limits of a specification.
 const (
-	maxGroups    = 4096
-	maxAddresses = 16384
+	maxGroups    = 1000 // this and maxAddresses are the largest sizes that the benchmark runs
+	maxAddresses = 4000
 	maxLabel     = 15  // IFNAMSIZ without the terminating NUL
 	maxChecks    = 128 // keeps a node's check results within one datagram
 	maxArgs      = 64
