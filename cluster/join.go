@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net/netip"
+	"slices"
 	"time"
 
 	"vipd/cluster/api"
@@ -13,6 +15,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/loop"
+	"vipd/cluster/platform"
 	"vipd/cluster/wiring"
 	"vipd/storage"
 	"vipd/vrrp"
@@ -61,6 +64,11 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 	if err := checkNoOtherVRRP(r.Force); err != nil {
 		return api.MemberResult{}, err
 	}
+	if m == nil && n.bootstrapping.Load() == nil { // Otherwise this daemon has bound the ports itself.
+		if err := n.checkReachable(token.Peers); err != nil {
+			return api.MemberResult{}, err
+		}
+	}
 	if token, err = n.obtainSecret(ctx, token, progress); err != nil {
 		return api.MemberResult{}, err
 	}
@@ -79,6 +87,27 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 		Peers:       token.Peers,
 	}
 	return n.joinAs(ctx, id, false, progress)
+}
+
+// checkReachable returns an error if peers could not reach this node at its address and ports. A join that would fail for
+// that reason must not use up its token.
+func (n *Node) checkReachable(peers []storage.Peer) error {
+	n.mu.Lock()
+	o := n.options
+	n.mu.Unlock()
+	isOnThisHost := func(p storage.Peer) bool {
+		at, _ := netip.ParseAddrPort(p.Address) // An invalid address is on no host.
+		has, _ := o.Network.HasAddress(at.Addr())
+		return has || at.Addr().IsLoopback()
+	}
+	if o.Listen.IsLoopback() && o.Advertise == "" && !slices.ContainsFunc(peers, isOnThisHost) {
+		return fmt.Errorf("this node listens on %s, which other hosts cannot reach; "+
+			"set `listen` in the node file to an address on the cluster's network, and restart vipd", o.Listen)
+	}
+	if problems := platform.CheckPorts(o.Network, o.Listen, o.GossipPort, o.ClusterPort); len(problems) > 0 {
+		return problems[0]
+	}
+	return nil
 }
 
 // verifyToken protects the data of a node that belongs to a cluster, or did before a recovery. Cluster IDs are public

@@ -29,8 +29,8 @@ import (
 
 // The default ports in the node file.
 const (
-	gossipPort  = 7946
-	clusterPort = 7947
+	gossipPort  = 7956
+	clusterPort = 7957
 	httpPort    = 7948
 )
 

@@ -25,14 +25,14 @@ func TestBlockedPort(t *testing.T) {
 		for _, by := range s.Nodes {
 			s.Await(by.Name+" updates its warning", func(context.Context) error {
 				return checkCondition(s.status(by), condition.TCPBlocked,
-					n.Name+" ("+n.Host.IPv4.Addr().String()+":7947)", want)
+					n.Name+" ("+n.Host.IPv4.Addr().String()+":7957)", want)
 			})
 		}
 	}
 	awaitWarning(false)
 	at := time.Now()
 	nft("add table inet site; add chain inet site in { type filter hook input priority 0; }; " +
-		"add rule inet site in tcp dport 7947 ct state new drop")
+		"add rule inet site in tcp dport 7957 ct state new drop")
 	awaitWarning(true)
 	if took := time.Since(at); took > 15*time.Second {
 		t.Errorf("the warning took %v to reach all nodes, want at most 15s", took)

@@ -148,6 +148,7 @@ func TestChecks(t *testing.T) {
 		s.step(name, func(s *scenario) {
 			w := s.watch(web4, web6)
 			w.awaitHeld("web", first, web4, web6)
+			s.awaitSuccessors("web", second, s.Nodes[2])
 			at := time.Now()
 			w.step("%s fails on %s", fault.check, first)
 			s.ip(first, fault.inject...)

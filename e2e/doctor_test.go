@@ -63,7 +63,7 @@ func TestDoctor(t *testing.T) {
 		{"sysctl", "-qw", "net.ipv4.conf.eth0.arp_ignore=8", "net.ipv6.conf.eth0.disable_ipv6=1"},
 		{
 			"nft", "add table inet trap; add chain inet trap out { type filter hook output priority 0; }; " +
-				"add rule inet trap out ip daddr " + other.Host.IPv4.Addr().String() + " tcp dport 7946 drop",
+				"add rule inet trap out ip daddr " + other.Host.IPv4.Addr().String() + " tcp dport 7956 drop",
 		},
 	} {
 		out, err := n.Host.Command(s.Wait(), args[0], args[1:]...).CombinedOutput()
@@ -74,7 +74,7 @@ func TestDoctor(t *testing.T) {
 	// Reject connections the way that firewalld does.
 	out, err := other.Host.Command(s.Wait(), "nft",
 		"add table inet trap; add chain inet trap in { type filter hook input priority 0; }; "+
-			"add rule inet trap in tcp dport 7947 reject with icmpx admin-prohibited").CombinedOutput()
+			"add rule inet trap in tcp dport 7957 reject with icmpx admin-prohibited").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -96,11 +96,11 @@ func TestDoctor(t *testing.T) {
 		{doctor.Problem, "IPv6 is disabled on eth0", "disable_ipv6=0"},
 		{
 			doctor.Problem, other.Name + " cannot be reached at " + other.Host.IPv4.Addr().String() +
-				":7946: it is down, or a firewall", "vipctl doctor",
+				":7956: it is down, or a firewall", "vipctl doctor",
 		},
 		{
 			doctor.Problem, other.Name + " cannot be reached at " + other.Host.IPv4.Addr().String() +
-				":7947: it is down, or a firewall", "vipctl doctor",
+				":7957: it is down, or a firewall", "vipctl doctor",
 		},
 		{doctor.Problem, "packets of 1500 bytes, the MTU of eth0, do not reach " + other.Name, "ip link set eth0 mtu"},
 		{doctor.Problem, s.Nodes[2].Name + " refuses connections", "systemctl start vipd"},

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,7 +20,7 @@ import (
 const blockRaft = `table inet no_raft {
 	chain output {
 		type filter hook output priority 0
-		tcp dport 7947 reject with tcp reset
+		tcp dport 7957 reject with tcp reset
 	}
 }`
 
@@ -54,14 +53,7 @@ echo $token >$VIPD_NODE.token`, dir, bin, tokenRecipe(t)))
 	g.Notify = &state.Notify{Master: &state.ScriptCheck{Path: dir + "/master"}, Timeout: 10 * time.Minute}
 	s.apply(g)
 	oldToken := s.awaitNumber(filepath.Join(dir, leader.Name+".token"))
-	line := []string{successor.Name, survivors[1].Name}
-	s.Await("the successor knows that it is next in line", func(ctx context.Context) error {
-		status, err := successor.Status(ctx)
-		if err == nil && (len(status.Groups) == 0 || !slices.Equal(status.Groups[0].Next, line)) {
-			return fmt.Errorf("the groups are %+v", status.Groups)
-		}
-		return err
-	})
+	s.awaitSuccessors("web", successor, survivors[1])
 
 	for _, n := range survivors {
 		s.Must(n.Host.Command(s.Wait(), "nft", blockRaft).Run())

@@ -289,7 +289,7 @@ func TestJoinBehindAFirewall(t *testing.T) {
 	}
 	nft("add table ip t")
 	nft("add chain ip t in { type filter hook input priority 0; }")
-	nft("add rule ip t in tcp dport 7947 drop")
+	nft("add rule ip t in tcp dport 7957 drop")
 	token, err := api.Call(s.Wait(), s.Nodes[0].Client, api.TokenRequest{})
 	s.Must(err)
 	steps := make(chan string, 100)
@@ -303,7 +303,7 @@ func TestJoinBehindAFirewall(t *testing.T) {
 	for named := false; !named; {
 		select {
 		case step := <-steps:
-			named = strings.Contains(step, ":7947")
+			named = strings.Contains(step, ":7957")
 		case err := <-done:
 			t.Fatalf("join ended: %v", err)
 		}

@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"testing"
@@ -121,6 +123,22 @@ func (s *scenario) awaitEligible(group string, to *harness.Node) {
 	s.Must(s.AwaitGroup(s.Wait(), group, "can be held by "+to.Name, func(g api.GroupStatus) bool {
 		return slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return c.Node == to.Name && c.Eligible })
 	}))
+}
+
+// awaitSuccessors waits until all nodes know who is next in line for a group. Right after a move, the former holder is last.
+func (s *scenario) awaitSuccessors(group string, line ...*harness.Node) {
+	s.Helper()
+	isNamed := func(name string, n *harness.Node) bool { return name == n.Name }
+	hasLine := func(g api.GroupStatus) bool { return g.Name == group && slices.EqualFunc(g.Next, line, isNamed) }
+	for _, n := range s.Nodes {
+		s.Await(fmt.Sprintf("%s knows that %v are next in line for %s", n, line, group), func(ctx context.Context) error {
+			status, err := n.Status(ctx)
+			if err == nil && !slices.ContainsFunc(status.Groups, hasLine) {
+				return fmt.Errorf("the groups are %+v", status.Groups)
+			}
+			return err
+		})
+	}
 }
 
 func (s *scenario) tryMove(group string, to *harness.Node) error {

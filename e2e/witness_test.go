@@ -41,8 +41,8 @@ const publish = `
 		table ip nat {
 			chain in {
 				type nat hook prerouting priority dstnat;
-				iifname eth0 tcp dport { 17946, 17947 } dnat to 172.17.0.2 : tcp dport map { 17946 : 7946, 17947 : 7947 };
-				iifname eth0 udp dport 17946 dnat to 172.17.0.2:7946;
+				iifname eth0 tcp dport { 17956, 17957 } dnat to 172.17.0.2 : tcp dport map { 17956 : 7956, 17957 : 7957 };
+				iifname eth0 udp dport 17956 dnat to 172.17.0.2:7956;
 			}
 			chain out { type nat hook postrouting priority srcnat; ip saddr 172.17.0.0/24 oifname eth0 masquerade ; }
 		}
@@ -79,11 +79,11 @@ func (n *nas) invite(member *harness.Node) {
 	n.Helper()
 	bin, err := harness.Binaries(n.Wait())
 	n.Must(err)
-	at := n.host.IPv4.Addr().String() + ":17946"
+	at := n.host.IPv4.Addr().String() + ":17956"
 	out, err := exec.Command(filepath.Join(bin, "vipctl"), "--socket", member.Socket, "witness", at).Output()
 	n.Must(err)
 	pattern := regexp.MustCompile(
-		`(?s)-p 17946:7946/udp -p 17946-17947:7946-7947 -e VIPD_TOKEN=(\S+) .* vipd (--witness [^\n]*)\n`)
+		`(?s)-p 17956:7956/udp -p 17956-17957:7956-7957 -e VIPD_TOKEN=(\S+) .* vipd (--witness [^\n]*)\n`)
 	found := pattern.FindStringSubmatch(string(out))
 	if found == nil {
 		n.Fatalf("unexpected output of vipctl witness:\n%s", out)

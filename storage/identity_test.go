@@ -22,7 +22,7 @@ func exampleIdentity() Identity {
 	return Identity{
 		Node: "a", ClusterID: "c1", Secret: []byte("very secret indeed"), Accepted: [][]byte{[]byte("old secret")},
 		Role: "witness", Recovers: "eve@a",
-		Peers: []Peer{{Name: "b", Gossip: "10.0.0.2:7946", Address: "10.0.0.2:7947"}},
+		Peers: []Peer{{Name: "b", Gossip: "10.0.0.2:7956", Address: "10.0.0.2:7957"}},
 	}
 }
 

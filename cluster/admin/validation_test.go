@@ -15,7 +15,7 @@ import (
 
 func TestReservedAddresses(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b")
-	view.Nodes["b"].Gossip = "10.0.0.12:7946"
+	view.Nodes["b"].Gossip = "10.0.0.12:7956"
 	// b is a standby router that reaches the internet through the active one.
 	view = clustertest.Grow(t, view, clustertest.Groups(clustertest.Group("gateway", "10.0.0.100/24")))
 	gateways := map[string][]netip.Addr{"b": {netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.100")}}

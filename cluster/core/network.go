@@ -3,7 +3,6 @@ package core
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -15,6 +14,7 @@ import (
 	"vipd/cluster/core/signing"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
+	"vipd/cluster/platform"
 )
 
 // openGossip binds the port for gossip and datagrams.
@@ -61,9 +61,10 @@ func (c *Core) openKeyring() (err error) {
 func (c *Core) openPort() error {
 	c.Calls = trust.NewCallClient(c.Keyring.Credentials, "")
 	c.HostCalls = trust.NewHostCallClient(c.Keyring.Credentials, "")
-	listener, err := c.options.Network.Listen(netip.AddrPortFrom(c.options.Listen, uint16(c.options.ClusterPort)))
+	at := netip.AddrPortFrom(c.options.Listen, uint16(c.options.ClusterPort))
+	listener, err := c.options.Network.Listen(at)
 	if err != nil {
-		return fmt.Errorf("listen for other nodes: %w", err)
+		return &platform.PortError{Key: platform.ClusterPortKey, Protocol: "TCP", At: at, Err: err}
 	}
 	c.opened = append(c.opened, func() error {
 		c.Calls.Close()

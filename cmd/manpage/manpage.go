@@ -28,6 +28,21 @@ func Page(root *cobra.Command, section int, version string) string {
 	return b.String()
 }
 
+// Format returns a page of section 5 for a file format, which an annotated example documents.
+func Format(name, summary, description, example, version string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, ".TH %s 5 \"\" \"vipd %s\" \"vipd\"\n", escape(strings.ToUpper(name)), escape(version))
+	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n", escape(name), escape(summary))
+	b.WriteString(".SH DESCRIPTION\n")
+	text(&b, description)
+	b.WriteString(".SH KEYS\n.nf\n")
+	for line := range strings.Lines(example) {
+		b.WriteString(escape(line))
+	}
+	b.WriteString(".fi\n")
+	return b.String()
+}
+
 // command writes the sections for c and its descendants.
 func command(b *strings.Builder, c *cobra.Command) {
 	_, path, _ := strings.Cut(c.CommandPath(), " ")

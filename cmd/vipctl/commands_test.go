@@ -167,7 +167,7 @@ func TestCommands(t *testing.T) {
 		{name: "init with profile", args: "init --profile wan -o json"},
 		{name: "init again", args: "init", daemon: &daemon{already: true}},
 		{name: "token", args: "token"},
-		{name: "token for one node", args: "token --ttl 10m --once"},
+		{name: "token for one node", args: "token --ttl 10m"},
 		{name: "token list", args: "token list", daemon: &daemon{tokens: api.TokenList{Tokens: []api.TokenStatus{
 			{ID: "1f0a9b3c", State: "valid", Created: paused.Since, By: "eve@n1", Expires: paused.Until, Once: true},
 			{ID: "2f0a9b3c", State: "expired", Created: paused.Since, Expires: paused.Until, Used: 3},
@@ -212,7 +212,7 @@ func TestCommands(t *testing.T) {
 		{name: "join as a witness", args: "join - --role witness", stdin: "vipd1-c2VjcmV0"},
 		{name: "witness", args: "witness --ttl 1h"},
 		{name: "witness in a container", args: "witness nas.example.net"},
-		{name: "witness behind a port forwarding", args: "witness [2001:db8::7]:17946 -o json"},
+		{name: "witness behind a port forwarding", args: "witness [2001:db8::7]:17956 -o json"},
 		{name: "witness with an invalid port", args: "witness nas:0"},
 		{name: "remove", args: "remove n3", daemon: &daemon{progress: []string{"removing n3 from the cluster"}}},
 		{name: "remove with force", args: "remove n3 --force -o json"},

@@ -32,6 +32,7 @@ func (c *ctl) doctorCommand() *cobra.Command {
   clock             whether the clock's rate is being adjusted too much
   disk              free space and fsync latency in the data directory
   scripts           which users can write to the script directories
+  ports             whether another program uses them, if the node is not a member yet or vipd is stopped
   peers             whether their ports are reachable, and whether full-size packets arrive
   firewall          whether nftables drops packets from other nodes or from VRRP routers
   addresses         whether a host outside the cluster uses a virtual IP, whether this host's own connections use

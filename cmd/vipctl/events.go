@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -26,7 +25,7 @@ const reconnectDelay = time.Second
 
 func (c *ctl) eventsCommand() *cobra.Command {
 	var r api.EventsRequest
-	var since, svgFile string
+	var since string
 	last := -1
 	cmd := &cobra.Command{
 		Use:   "events",
@@ -63,13 +62,9 @@ prints one event per line. The field "seq" increases with each event, though not
 is the same on all nodes. To resume, pass the last seq that you saw to --after. The field "missed"
 then says whether events were discarded in between.
 
---svg draws a timeline with one row per group, coloured by holder and red during downtime. A thin
-mark is a move that took less than 50 ms.
-
 Programs can also use the socket directly: POST /v1/events with {"follow": true, "after": SEQ}. Each
 line of the response is {"event": {...}}, with "missed": true if earlier events were discarded.`,
 		Example: `  vipctl events --since 10m
-  vipctl events --since 2h --svg outage.svg
   vipctl events --group web --last 5
   vipctl events --follow -o json | jq -c 'select(.kind == "holder")'
   curl -sN --unix-socket /run/vipd/vipd.sock -d '{"follow":true}' http://vipd/v1/events`,
@@ -77,9 +72,6 @@ line of the response is {"event": {...}}, with "missed": true if earlier events 
 			r.Since, err = parseSince(since, time.Now())
 			if err != nil {
 				return err
-			}
-			if svgFile != "" {
-				return c.drawEvents(cmd.Context(), r, svgFile)
 			}
 			unbounded := last < 0 && since == "" && r.After == 0
 			if r.Follow && unbounded {
@@ -95,7 +87,6 @@ line of the response is {"event": {...}}, with "missed": true if earlier events 
 	flags.IntVar(&last, "last", -1, "only this many of the newest events; -1: all, or the last 10 with --follow")
 	flags.StringVar(&r.Group, "group", "", "only events of this group")
 	flags.StringVar(&r.Node, "node", "", "only events of this node")
-	flags.StringVar(&svgFile, "svg", "", "write a timeline of the holders to this `file` instead; - is standard output")
 	return cmd
 }
 
@@ -230,45 +221,4 @@ func eventLine(e shownEvent, p paint) string {
 		line = p.warn("(older events before this one were deleted)") + "\n" + line
 	}
 	return line + "\n"
-}
-
-// timelineWidth is the width of the time axis in pixels.
-const timelineWidth = 1200
-
-// drawEvents writes a timeline of each group's holders as SVG. The path - means standard output.
-func (c *ctl) drawEvents(ctx context.Context, r api.EventsRequest, path string) error {
-	status, err := call(ctx, c, api.StatusRequest{})
-	if err != nil {
-		return err
-	}
-	// Fetch all events, because those before r.Since determine the first holder of each group.
-	list, err := c.pastEvents(ctx, api.EventsRequest{}, -1)
-	if err != nil {
-		return err
-	}
-	var events []*state.Event
-	for _, e := range list.Events {
-		events = append(events, e.Event)
-	}
-	now := time.Now()
-	from := r.Since
-	if len(events) > 0 && from.Before(events[0].At) {
-		from = events[0].At
-	}
-	groups := slices.DeleteFunc(status.Groups, func(g api.GroupStatus) bool { return r.Group != "" && r.Group != g.Name })
-	if len(groups) == 0 {
-		return errors.New("there is no group to draw; `vipctl status` lists the groups")
-	}
-	keys := overview.NodeKeys(status.Nodes)
-	caption := fmt.Sprintf("Holders from %s to %s. Red marks downtime (an upper bound).",
-		from.Local().Format(time.DateTime), now.Local().Format(time.DateTime))
-	chart := overview.Chart{From: from, To: now, Width: timelineWidth, Caption: caption}
-	for _, g := range overview.GroupHistories(groups, events, from, now) {
-		chart.Rows = append(chart.Rows, g.Row(keys, nil))
-	}
-	if path == "-" {
-		_, err = fmt.Fprint(c.stdout, chart.SVG())
-		return err
-	}
-	return os.WriteFile(path, []byte(chart.SVG()), 0o644)
 }

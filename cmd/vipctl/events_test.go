@@ -48,28 +48,6 @@ func someEvents() []state.Event {
 	return list
 }
 
-// The timeline shows the holders of the group and its downtime.
-func TestEventsAsSVG(t *testing.T) {
-	d := daemon{events: someEvents(), status: healthyPair(longAgo)}
-	socket := serve(t, &d)
-	file := filepath.Join(t.TempDir(), "outage.svg")
-	i := vipctl(t.Context(), "", "events", "--socket", socket, "--group", "web", "--svg", file)
-	drawn, err := os.ReadFile(file)
-	if err != nil || i.code != exitDone {
-		t.Fatalf("exit %d: %s%v", i.code, i.stderr.String(), err)
-	}
-	for _, want := range []string{
-		"Holders from 2026-01-02 12:00:00", ">web<", "down for at most 412 ms",
-		"web: n2 since 2 Jan 12:00:50: n1 stopped responding",
-	} {
-		if !strings.Contains(string(drawn), want) {
-			t.Errorf("the SVG lacks %q:\n%s", want, drawn)
-		}
-	}
-	i = vipctl(t.Context(), "", "events", "--socket", socket, "--group", "nothing", "--svg", "-")
-	golden(t, "events as SVG of an unknown group", transcript([]string{"events --group nothing --svg -"}, i, &daemon{}))
-}
-
 func TestSince(t *testing.T) {
 	now := time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 	for text, want := range map[string]time.Time{

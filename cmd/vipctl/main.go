@@ -222,7 +222,8 @@ func (v versions) table() string {
 
 // manCommand is hidden, because only package builds use it.
 func (c *ctl) manCommand() *cobra.Command {
-	return &cobra.Command{
+	var ofSpec bool
+	cmd := &cobra.Command{
 		Use:   "man",
 		Short: "Print the manual page",
 		Long: `man prints vipctl's manual page in groff format. It contains the same text as --help. The
@@ -231,8 +232,20 @@ distribution packages install it.`,
 		Hidden:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cmd.Root().InitDefaultCompletionCmd()
-			_, err := fmt.Fprint(c.stdout, manpage.Page(cmd.Root(), 8, version))
+			page := manpage.Page(cmd.Root(), 8, version)
+			if ofSpec {
+				page = manpage.Format("vipd-spec", "the specification of a vipd cluster", specIntroduction, spec.Reference, version)
+			}
+			_, err := fmt.Fprint(c.stdout, page)
 			return err
 		},
 	}
+	cmd.Flags().BoolVar(&ofSpec, "spec", false, "print the manual page of the specification instead")
+	return cmd
 }
+
+const specIntroduction = `The specification is a YAML file with the virtual IPs and health checks of the whole cluster.
+vipctl validate checks it, vipctl apply sets it, and vipctl get prints it.
+
+The guides hooks.md and clouds.md in /usr/share/doc/vipd/docs/guides describe when the scripts run,
+their environment, and the fencing token.`

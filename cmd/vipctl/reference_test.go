@@ -30,13 +30,13 @@ func TestReferenceIsCurrent(t *testing.T) {
 	}
 }
 
-// The help of apply must explain every key of a specification.
-func TestHelpExplainsEveryKey(t *testing.T) {
-	help := new(ctl).applyCommand().Long
+// The manual page of the specification must explain every key.
+func TestManualExplainsEveryKey(t *testing.T) {
+	manual := vipctl(t.Context(), "", "man", "--spec").stdout.String()
 	spec.Schema().Keys("", func(path string, _ *spec.JSONSchema) {
 		name := path[strings.LastIndexAny(path, ".]")+1:]
-		if !regexp.MustCompile(`\b` + name + `\b`).MatchString(help) {
-			t.Errorf("vipctl apply --help does not mention %s", path)
+		if !regexp.MustCompile(`\b` + name + `\b`).MatchString(manual) {
+			t.Errorf("vipd-spec(5) does not mention %s", path)
 		}
 	})
 }
@@ -57,7 +57,8 @@ vipd has two kinds of configuration:
 
 ## The specification
 
-Check a specification with 'vipctl validate', set it with 'vipctl apply', and print it with 'vipctl get'.
+This section is also in 'man vipd-spec'. Check a specification with 'vipctl validate', set it with
+'vipctl apply', and print it with 'vipctl get'.
 [Run scripts on failover](guides/hooks.md) has more about 'prepare', 'release' and 'notify', and
 [Public clouds](guides/clouds.md) about 'attach'.
 

@@ -37,20 +37,22 @@ the hosts. It refuses:
 
 The file is YAML, in the format that vipctl get prints:
 
-` + indented(spec.Reference) + `
-The guides hooks.md and clouds.md in /usr/share/doc/vipd/docs/guides describe when the scripts run,
-their environment, and the fencing token.
+  groups:
+  - name: web
+    interface: eth0
+    addresses: [192.0.2.10/24]
+    priorities: {n1: 110, n2: 100}
+    checks: [nginx]
+  checks:
+  - {name: nginx, http: "http://127.0.0.1/"}
+
+man vipd-spec explains every key, and so does /usr/share/doc/vipd/docs/reference.md.
 
 If the file has an error, apply prints its line, changes nothing, and exits with 1.`,
 		Example: `  vipctl apply -f vips.yaml
   vipctl apply -f vips.yaml --dry-run --exit-code
   vipctl get | sed s/eth0/eth1/ | vipctl apply -f -`,
 	}, api.ApplyRequest{}, "skip the checks against the hosts, and ignore the revision")
-}
-
-// indented indents a text for use as an example in a help text.
-func indented(text string) string {
-	return strings.ReplaceAll("  "+strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n  "), "\n  \n", "\n\n") + "\n"
 }
 
 // applyFile makes cmd send r with the specification from the file named by -f. force is the usage of --force.
@@ -211,7 +213,7 @@ func (c *ctl) groupCommand() *cobra.Command {
 		Use:   "group",
 		Short: "Set or delete individual groups",
 		Long: `group changes some groups and leaves the rest of the specification as it is, even if someone else
-changes it at the same time. vipctl apply --help describes the file format.`,
+changes it at the same time. man vipd-spec describes the file format.`,
 		Example: "  vipctl group set -f web.yaml\n  vipctl group delete web",
 	}
 	cmd.AddCommand(c.groupSetCommand(), c.groupDeleteCommand())

@@ -23,11 +23,11 @@ func healthyPair(since time.Time) api.Status {
 		Commands:       &api.Commands{Version: 4, MaxCommandVersion: 6},
 		Nodes: []api.NodeStatus{
 			{
-				Name: "n1", State: api.Alive, Role: "voter", Address: "10.0.0.1:7947", Version: "v1.2.3",
+				Name: "n1", State: api.Alive, Role: "voter", Address: "10.0.0.1:7957", Version: "v1.2.3",
 				Groups: []string{"web"},
 			},
-			{Name: "n2", State: api.Alive, Role: "voter", Address: "10.0.0.2:7947", Version: "v1.2.3", Leader: true},
-			{Name: "nas", State: api.Alive, Role: "witness", Address: "10.0.0.3:7947", RoundTrip: time.Millisecond},
+			{Name: "n2", State: api.Alive, Role: "voter", Address: "10.0.0.2:7957", Version: "v1.2.3", Leader: true},
+			{Name: "nas", State: api.Alive, Role: "witness", Address: "10.0.0.3:7957", RoundTrip: time.Millisecond},
 		},
 		Groups: []api.GroupStatus{{
 			Name: "web", State: api.GroupServing, Holder: "n1", Assigned: "n1", Next: []string{"n2"}, Standbys: 1,

@@ -31,10 +31,9 @@ can create without a quorum.`,
 	}, &r, tokenText)
 	flags := cmd.Flags()
 	flags.DurationVar(&r.TTL, "ttl", state.DefaultTokenTTL, "how long the token is valid")
-	flags.Bool("once", true, "admit only one node")
 	flags.BoolVar(&r.Reusable, "reusable", false, "admit any number of nodes until the token expires")
 	flags.BoolVar(&r.WithSecret, "with-secret", false, "put the cluster secret into the token; it never expires")
-	cmd.MarkFlagsMutuallyExclusive("once", "reusable", "with-secret")
+	cmd.MarkFlagsMutuallyExclusive("reusable", "with-secret")
 	cmd.MarkFlagsMutuallyExclusive("ttl", "with-secret")
 	cmd.AddCommand(c.tokenListCommand(), c.tokenRevokeCommand())
 	return cmd

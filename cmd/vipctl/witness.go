@@ -40,7 +40,7 @@ with its own data directory and ports.
 
 With HOST, the command starts a container with published ports. HOST is the name or address at which
 the members reach the machine, and PORT is the first of two consecutive ports, TCP and UDP (default
-7946). Without HOST, the command runs vipd directly, as any user. The witness must also be able to
+7956). Without HOST, the command runs vipd directly, as any user. The witness must also be able to
 reach the members.
 
 The command contains a single-use token that expires and admits only a witness.`,
@@ -80,12 +80,12 @@ func witnessStart(address string) (string, error) {
 	}
 	port, ok := witnessPort(address)
 	if !ok {
-		return "", usagef("%q is not a valid HOST[:PORT], such as nas.example.net or 192.0.2.7:17946",
+		return "", usagef("%q is not a valid HOST[:PORT], such as nas.example.net or 192.0.2.7:17956",
 			spec.Short(address))
 	}
 	const docker = "docker run -d --name vipd-witness --hostname witness --restart unless-stopped " +
 		"-v vipd:/var/lib/vipd \\\n" +
-		"  -p %[1]d:7946/udp -p %[1]d-%[2]d:7946-7947 -e VIPD_TOKEN=%%s \\\n" +
+		"  -p %[1]d:7956/udp -p %[1]d-%[2]d:7956-7957 -e VIPD_TOKEN=%%s \\\n" +
 		"  vipd --witness --advertise %[3]s"
 	return fmt.Sprintf(docker, port, port+1, address), nil
 }
@@ -99,7 +99,7 @@ func witnessPort(address string) (port uint64, ok bool) {
 			return 0, false
 		}
 	}
-	port, err := strconv.ParseUint(cmp.Or(portText, "7946"), 10, 16)
+	port, err := strconv.ParseUint(cmp.Or(portText, "7956"), 10, 16)
 	validPort := err == nil && port > 0 && port < 65535
 	safeForShell := !strings.ContainsAny(host, " '\"$`;&|<>()%")
 	return port, validPort && host != "" && safeForShell

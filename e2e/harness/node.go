@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,6 +32,8 @@ type NodeOptions struct {
 	Config string
 	// Backbone makes the daemon listen on the second network.
 	Backbone bool
+	// Loopback makes the daemon listen on 127.0.0.1.
+	Loopback bool
 }
 
 // Node is the daemon on one host. Its data directory survives restarts.
@@ -67,6 +70,9 @@ func newNode(bin string, host *lab.Host, o NodeOptions) (*Node, error) {
 	listen := host.IPv4.Addr()
 	if o.Backbone {
 		listen = host.Second.IPv4.Addr()
+	}
+	if o.Loopback {
+		listen = netip.MustParseAddr("127.0.0.1")
 	}
 	text := fmt.Sprintf("node: %s\nlisten: %s\ndata_dir: %s\nsocket: %s\n%s",
 		n.Name, listen, n.DataDir, n.Socket, o.Config)

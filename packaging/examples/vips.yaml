@@ -1,4 +1,4 @@
-# An example specification. Apply it on any host with `vipctl apply -f FILE`; `vipctl apply --help` lists all keys.
+# An example specification. Apply it on any host with `vipctl apply -f FILE`; `man vipd-spec` lists all keys.
 groups:
 - name: web
   interface: eth0

@@ -14,8 +14,8 @@ func TestVirtualAddressIsRefused(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"),
 		clustertest.Groups(clustertest.Group("web", "10.0.0.50/24")))
 	clustertest.Check(t,
-		checkNotVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.12:7946", Address: "10.0.0.12:7947"}))
-	err := checkNotVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.50:7946", Address: "10.0.0.50:7947"})
+		checkNotVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.12:7956", Address: "10.0.0.12:7957"}))
+	err := checkNotVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.50:7956", Address: "10.0.0.50:7957"})
 	if err == nil {
 		t.Error("checkNotVirtual accepted a group's address")
 	}

@@ -55,7 +55,7 @@ func StartDiscovery(o DiscoveryOptions) (*Discovery, error) {
 	}
 	listener, err := o.Network.Listen(o.At)
 	if err != nil {
-		return nil, err
+		return nil, &platform.PortError{Key: platform.ClusterPortKey, Protocol: "TCP", At: o.At, Err: err}
 	}
 	mux := trust.NewMux(listener, credentials, o.Log, trust.CallProtocol)
 	handlers := http.NewServeMux()

@@ -14,7 +14,7 @@ func TestInterruptedRecoveryResumes(t *testing.T) {
 	dir, err := storage.Open(t.TempDir())
 	clustertest.Check(t, err)
 	t.Cleanup(func() { clustertest.Check(t, dir.Close()) })
-	d := RecoveryDisk{Dir: dir, Address: "127.0.0.1:7947", Log: clustertest.Quiet()}
+	d := RecoveryDisk{Dir: dir, Address: "127.0.0.1:7957", Log: clustertest.Quiet()}
 	// withStores calls do with Raft's stores open, and returns the end of the log afterwards.
 	withStores := func(do func(consensus.Options)) (end consensus.LogPosition) {
 		t.Helper()

@@ -42,7 +42,7 @@ func TestBroadcastAddress(t *testing.T) {
 		ip("addr", "add", own+"/24", "dev", link)
 		ip("link", "set", link, "up")
 		g, err := NewGossip(GossipOptions{
-			Node: own, Listen: netip.MustParseAddr(own), Port: 7946, Key: key, Cluster: "test", Logger: log,
+			Node: own, Listen: netip.MustParseAddr(own), Port: 7956, Key: key, Cluster: "test", Logger: log,
 			Network: platform.HostNetwork(log),
 		})
 		check(t, err)
@@ -55,7 +55,7 @@ func TestBroadcastAddress(t *testing.T) {
 	for name, c := range map[string]struct {
 		sender, receiver *Gossip
 		want             string
-	}{"one": {one, other, "10.1.0.1:7946"}, "other": {other, one, "10.1.0.2:7946"}} {
+	}{"one": {one, other, "10.1.0.1:7956"}, "other": {other, one, "10.1.0.2:7956"}} {
 		again := time.NewTicker(10 * time.Millisecond)
 		late := time.After(10 * time.Second)
 		for at := ""; at == ""; {

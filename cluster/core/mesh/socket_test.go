@@ -68,7 +68,7 @@ func makeSegment() error {
 // and packets to other hosts must not be lost.
 func TestDeadHostsDoNotBlockSending(t *testing.T) {
 	inSegment(t, func() {
-		tr, err := transportAt(netip.MustParseAddrPort("10.1.0.1:7946"))
+		tr, err := transportAt(netip.MustParseAddrPort("10.1.0.1:7956"))
 		if err != nil {
 			t.Error(err)
 			return
@@ -84,7 +84,7 @@ func TestDeadHostsDoNotBlockSending(t *testing.T) {
 		send := func() time.Duration {
 			begin := time.Now()
 			for i := range 1000 { // several seconds of traffic with a short lease
-				for _, dead := range []string{"10.1.0.2:7946", "10.1.0.3:7946"} {
+				for _, dead := range []string{"10.1.0.2:7956", "10.1.0.3:7956"} {
 					_, _ = tr.WriteTo(packet[:100+i%4*400], dead) // lost either way
 				}
 			}

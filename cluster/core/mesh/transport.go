@@ -62,11 +62,12 @@ func newTransport(o GossipOptions, keyring *memberlist.Keyring) (*transport, err
 	at := netip.AddrPortFrom(o.Listen, uint16(o.Port))
 	streams, err := o.Network.Listen(at)
 	if err != nil {
-		return nil, fmt.Errorf("listen for gossip streams: %w", err)
+		return nil, &platform.PortError{Key: platform.GossipPortKey, Protocol: "TCP", At: at, Err: err}
 	}
 	socket, err := o.Network.ListenPackets(at)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("listen for gossip packets: %w", err), streams.Close())
+		err = &platform.PortError{Key: platform.GossipPortKey, Protocol: "UDP", At: at, Err: err}
+		return nil, errors.Join(err, streams.Close())
 	}
 	packets := &taggedSocket{Packets: socket, cluster: o.Cluster}
 	if err := packets.setKeys(keys); err != nil {

@@ -45,28 +45,28 @@ func (e *evictionTest) finishRotation() {
 
 func TestEvictionRefusesJoinsUntilTheSecretIsReplaced(t *testing.T) {
 	e := &evictionTest{t, oneNode(t)}
-	e.join(nil, "lost", "192.0.2.8:7947")
-	e.join(nil, "down", "192.0.2.9:7947")
+	e.join(nil, "lost", "192.0.2.8:7957")
+	e.join(nil, "down", "192.0.2.9:7957")
 	e.offer("first", "second") // The evicted node receives this secret.
 
 	e.expect(nil, Command{Leave: &Leave{Node: "lost", Evict: true}})
-	e.join(ErrEvicting, "lost", "192.0.2.8:7947")
-	e.join(ErrEvicting, "alias", "192.0.2.8:7947")
-	e.join(ErrEvicting, "down", "192.0.2.8:7947")
-	e.join(nil, "down", "192.0.2.9:7947")
+	e.join(ErrEvicting, "lost", "192.0.2.8:7957")
+	e.join(ErrEvicting, "alias", "192.0.2.8:7957")
+	e.join(ErrEvicting, "down", "192.0.2.8:7957")
+	e.join(nil, "down", "192.0.2.9:7957")
 	e.expect(ErrEvicting, Command{SetToken: &SetToken{Create: &CreateToken{ID: "t", TTL: time.Hour}}})
 
 	e.expect(nil, Command{Remove: &Remove{Node: "lost"}})
 	e.finishRotation()
-	e.join(ErrEvicting, "alias", "192.0.2.8:7947")
+	e.join(ErrEvicting, "alias", "192.0.2.8:7957")
 	if !e.EvictionNeedsRotation() {
 		t.Fatal("a rotation from before the removal was enough for the eviction")
 	}
 
 	e.offer("second", "third")
-	e.join(ErrEvicting, "alias", "192.0.2.8:7947")
+	e.join(ErrEvicting, "alias", "192.0.2.8:7957")
 	e.finishRotation()
-	e.join(nil, "new", "192.0.2.10:7947")
+	e.join(nil, "new", "192.0.2.10:7957")
 }
 
 func TestRemovalRevokesWitness(t *testing.T) {

@@ -23,7 +23,7 @@ func exampleToken() Token {
 	return Token{
 		Cluster: "0f1e2d3c4b5a69788796a5b4c3d2e1f0", Secret: NewSecret(),
 		Peers: []storage.Peer{
-			{Gossip: "10.0.0.1:7946", Address: "10.0.0.1:7947"}, {Gossip: "[fd00::2]:7946", Address: "[fd00::2]:7947"},
+			{Gossip: "10.0.0.1:7956", Address: "10.0.0.1:7957"}, {Gossip: "[fd00::2]:7956", Address: "[fd00::2]:7957"},
 		},
 	}
 }

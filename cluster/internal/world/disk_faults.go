@@ -1,6 +1,7 @@
 package world
 
 import (
+	"slices"
 	"syscall"
 	"testing/synctest"
 	"time"
@@ -57,6 +58,34 @@ func (h *Host) Snapshot() Snapshot {
 func (h *Host) RollBack(to Snapshot) {
 	h.PowerOff()
 	h.RestoreDataDir(to)
+}
+
+// isRolledBackVoterOfTwo reports whether a host has lost data, and every election needs its vote.
+func (w *World) isRolledBackVoterOfTwo(h *Host) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	voters := w.history.view.Voters.Names
+	return h.lostData && len(voters) == 2 && slices.Contains(voters, h.Name)
+}
+
+// newestLogWithoutLostEntries returns the host with the newest log, if even that lacks entries which rolledBack once had.
+// It returns nil otherwise, and while some daemon is not running.
+func (w *World) newestLogWithoutLostEntries(rolledBack *Host) *Host {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	newest := rolledBack
+	for _, h := range w.hosts {
+		if h.memberStatus().member == nil {
+			return nil
+		}
+		if h.memberStatus().logEnd.IsNewer(newest.memberStatus().logEnd) {
+			newest = h
+		}
+	}
+	if !rolledBack.faults.longestLog.IsNewer(newest.memberStatus().logEnd) {
+		return nil
+	}
+	return newest
 }
 
 // RestoreDataDir replaces the data directory of a stopped daemon with a snapshot, and starts the daemon.

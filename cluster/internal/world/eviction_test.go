@@ -52,7 +52,7 @@ func (t thief) reachesRaft(to *Host) bool {
 	defer transport.CloseStreams()
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id.Node)}
 	request := &raft.AppendEntriesRequest{RPCHeader: header, PrevLogEntry: 1}
-	address := raft.ServerAddress(to.ip.String() + ":7947")
+	address := raft.ServerAddress(to.ip.String() + ":7957")
 	return transport.AppendEntries("", address, request, &raft.AppendEntriesResponse{}) == nil
 }
 
@@ -66,7 +66,7 @@ func (t thief) join(at *Host, name string) error {
 		"node":                state.Node{Name: name, DataDirID: "stolen"},
 		"max_command_version": state.CommandVersion,
 	}
-	return calls.Call(ctx, at.ip.String()+":7947", "join", request, nil)
+	return calls.Call(ctx, at.ip.String()+":7957", "join", request, nil)
 }
 
 // thiefStream is a raft.StreamLayer that only dials.
@@ -184,7 +184,7 @@ func TestMadeUpTokenDeletesNothing(t *testing.T) {
 	farWitness(t, func(w *World, holder, other, witness *Host) {
 		id := w.stealKeys(witness).id
 		for _, clusterID := range []string{id.ClusterID + "-g9-00", id.ClusterID} {
-			peers := []storage.Peer{{Address: holder.ip.String() + ":7947"}}
+			peers := []storage.Peer{{Address: holder.ip.String() + ":7957"}}
 			token := trust.Token{Cluster: clusterID, Secret: trust.NewSecret(), Peers: peers}
 			_, err := callWithin(time.Minute, witness, api.JoinRequest{Token: token.String()})
 			if !errors.Is(err, trust.ErrWrongSecret) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/wiring"
 )
@@ -35,6 +36,8 @@ type faultHistory struct {
 type hostHistory struct {
 	member    *wiring.Member // the one that ran at the last sample
 	clusterID string         // of the last member that ran
+
+	longestLog consensus.LogPosition // the most that the disk has ever had
 
 	isUp       bool
 	downAt     time.Time // the daemon was not running as a member, or received no datagrams
@@ -208,6 +211,7 @@ func (h *Host) sampleFaults(now time.Time) {
 		h.world.allowFailover()
 	}
 
+	history.longestLog = consensus.Newest(history.longestLog, status.logEnd)
 	if h.lostData && isUp && status.registered && status.mayGrant {
 		h.lostData = false
 	}

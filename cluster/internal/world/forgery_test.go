@@ -31,12 +31,13 @@ func (w *World) compromise(witness *Host) forger { return forger{w, w.stealKeys(
 
 // log returns the replicated state, which the witness has on its disk, and the end of the log.
 func (f forger) log() *membership.RecoveryBase {
+	f.Sleep(100 * time.Millisecond) // until the leader has announced its last commit, which appends an entry
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	leader := f.awaitLeader(f.witness)
 	calls := trust.NewCallClient(f.stealKeys(leader).credentials, "")
 	defer calls.Close()
-	base, err := membership.FetchLogState(ctx, calls, &state.Node{Name: leader.Name, Address: leader.ip.String() + ":7947"})
+	base, err := membership.FetchLogState(ctx, calls, &state.Node{Name: leader.Name, Address: leader.ip.String() + ":7957"})
 	if err != nil {
 		f.Fail("read the log: %v", err)
 	}
@@ -49,10 +50,10 @@ func (f forger) toHosts(send func(*raft.NetworkTransport, raft.RPCHeader, raft.S
 	defer transport.Close()
 	defer transport.CloseStreams()
 	header := raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(f.witness.Name), Addr: []byte(f.witness.ip.String() + ":7947"),
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(f.witness.Name), Addr: []byte(f.witness.ip.String() + ":7957"),
 	}
 	for _, h := range f.Hosts(f.witness) {
-		if ok, err := send(transport, header, raft.ServerAddress(h.ip.String()+":7947")); !ok {
+		if ok, err := send(transport, header, raft.ServerAddress(h.ip.String()+":7957")); !ok {
 			f.Fail("%s has not taken the forgery, so this test proves nothing: %v", h.Name, err)
 		}
 	}

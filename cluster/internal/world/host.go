@@ -86,6 +86,9 @@ func (h *Host) Start() {
 	if !h.on {
 		h.on = true
 		h.boots++
+		if h.hardware.rate == 0 { // The machine lost power while it was paused or suspended.
+			h.setClockRates(1, 1)
+		}
 	}
 	w.mu.Unlock()
 	w.note("%s starts", h.Name)

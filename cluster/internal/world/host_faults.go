@@ -29,8 +29,15 @@ func (h *Host) Resume() { h.world.fault(func() { h.setClockRates(1, 1) }, "%s is
 // passed, but only to the second.
 func (h *Host) Suspend() (resume func()) {
 	began := time.Now()
-	h.world.fault(func() { h.setClockRates(0, 0) }, "%s is suspended", h.Name)
+	var boot int
+	h.world.fault(func() {
+		boot = h.boots
+		h.setClockRates(0, 0)
+	}, "%s is suspended", h.Name)
 	wake := func() {
+		if h.boots != boot {
+			return // An operator has rebooted the machine meanwhile.
+		}
 		measured := int64(max(time.Since(began).Round(time.Second), time.Second))
 		h.hardware.at += measured
 		h.asleep += measured

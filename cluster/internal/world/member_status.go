@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/wiring"
 )
@@ -19,6 +20,7 @@ type memberStatus struct {
 	voters       []string  // by that configuration
 	registered   bool      // the node has seen its process in the log
 	leadsSince   time.Time // zero unless the node is the leader
+	logEnd       consensus.LogPosition
 	mayGrant     bool
 	diskFailed   bool
 	diverged     bool
@@ -68,6 +70,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 	status := memberStatus{
 		member:       m,
 		view:         view,
+		logEnd:       m.Raft.LastPersisted(),
 		newestConfig: m.Raft.NewestConfig(),
 		voters:       previous.voters,
 		registered:   previous.registered || m.Self.IsRegisteredIn(view),

@@ -50,8 +50,8 @@ func (h *Host) start() (*process, error) {
 			Name:         h.Name,
 			Version:      "world",
 			Listen:       h.ip,
-			GossipPort:   7946,
-			ClusterPort:  7947,
+			GossipPort:   7956,
+			ClusterPort:  7957,
 			Fence:        true,
 			Dir:          p.dir,
 			LogBytes:     h.world.setup.LogBytes,
@@ -78,7 +78,7 @@ func (h *Host) start() (*process, error) {
 		o.Witness = true
 		o.Fence = false
 		o.Kernel = platform.Unprivileged(o.Kernel)
-		o.Advertise = "witness.example:7946"
+		o.Advertise = "witness.example:7956"
 	}
 	p.node = cluster.New(o)
 	ctx, end := context.WithCancel(context.Background())

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
 )
 
@@ -174,6 +175,7 @@ func (o *operator) finish() {
 		h.SlowDisk(0)
 		h.Start()
 	}
+	o.recoverFromLostEntries()
 	var member *Host
 	for _, h := range w.fullNodes() {
 		if !o.removed[h] {
@@ -199,6 +201,35 @@ func (o *operator) finish() {
 		}
 	}
 	w.outlastLeases()
+}
+
+// recoverFromLostEntries runs `vipctl recover` in the one case in which a single rollback needs it: one of two voters has
+// lost entries that no other disk has, and there is no leader. See storage/README.md.
+func (o *operator) recoverFromLostEntries() {
+	w := o.world
+	for _, h := range w.hosts {
+		if !w.isRolledBackVoterOfTwo(h) {
+			continue
+		}
+		var newest *Host
+		w.Within(settleTimeout, "there is a leader, or "+h.Name+" waits for entries that no disk has", func() bool {
+			if w.Leader() != nil {
+				return true
+			}
+			if warns(h, condition.NoQuorum, "rolled back") {
+				newest = w.newestLogWithoutLostEntries(h)
+			}
+			return newest != nil
+		})
+		if newest == nil {
+			continue
+		}
+		mustCall(newest, api.RecoverRequest{Yes: true, DownFor: time.Minute})
+		o.hasRemovedANode.Store(true)
+		for _, dropped := range w.Hosts(newest) {
+			o.removed[dropped] = true
+		}
+	}
 }
 
 // check fails the scenario if an acknowledged specification is not in effect.

@@ -123,6 +123,33 @@ func TestOneOfTwoVotersRolledBack(t *testing.T) {
 	})
 }
 
+// The leader of two voters is rolled back, and loses an entry that it could not replicate. Nobody can tell any more that
+// the entry was never committed, so the operator has to recover the cluster. Status says so.
+func TestOneOfTwoVotersLosesTheOnlyCopyOfAnEntry(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		leader := w.Leader()
+		follower := w.Hosts(leader)[0]
+		backup := leader.Snapshot()
+		w.Move("g1", leader)
+		w.Move("g1", follower)
+		repair := w.BlockTCP(follower)
+		try(leader, api.PauseRequest{On: true})
+		leader.RollBack(backup)
+		repair()
+		w.Within(settleTimeout, leader.Name+" names the remedy", func() bool {
+			return warns(leader, condition.NoQuorum, "`vipctl recover`")
+		})
+		w.Sleep(recoveryTime)
+		if w.Leader() != nil {
+			w.Fail("a leader was elected without the lost entry")
+		}
+		mustCall(follower, api.RecoverRequest{Yes: true, DownFor: time.Minute})
+		rejoinAsAdvised(w, follower, leader)
+		w.Settle()
+		w.SameState()
+	})
+}
+
 // A voter is rolled back to before it granted a long lease. Two of the other voters never granted that lease, so the
 // holder's quorum depends on the voter that has forgotten it.
 func TestRolledBackVoterHonorsLongLease(t *testing.T) {

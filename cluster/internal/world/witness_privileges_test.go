@@ -39,7 +39,7 @@ func TestWitnessCannotCommand(t *testing.T) {
 		if !secret.IsForWitness() {
 			w.Fail("the witness has the cluster's secret")
 		}
-		leader := w.awaitLeader(witness).ip.String() + ":7947"
+		leader := w.awaitLeader(witness).ip.String() + ":7957"
 		expectDenied := func(what, method string, request any) {
 			var denied *trust.CallError
 			err := calls.Call(ctx, leader, method, request, nil)
@@ -77,7 +77,7 @@ func TestWitnessGetsNewKeys(t *testing.T) {
 		defer calls.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		at := holder.ip.String() + ":7947"
+		at := holder.ip.String() + ":7957"
 		if err := calls.Call(ctx, at, "recovery-status", struct{}{}, nil); err != nil || !secret.IsForWitness() {
 			w.Fail("the new keys are rejected (%v), or are the cluster's secret", err)
 		}

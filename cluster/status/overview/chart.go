@@ -14,11 +14,9 @@ import (
 // Chart is a timeline that renders as SVG.
 type Chart struct {
 	From, To time.Time
-	Width    int                    // minimum width of the time axis, in pixels
-	Tick     func(time.Time) string // labels the axis; if nil, the local time is used
+	Width    int // minimum width of the time axis, in pixels
 	Rows     []Row
-	Marks    []Bar  // drawn across all rows
-	Caption  string // shown below the chart in a standalone file
+	Marks    []Bar // drawn across all rows
 }
 
 // Row is one line of a chart.
@@ -53,20 +51,6 @@ const (
 	maxNameLength = 24
 	minBarWidth   = 0.1 // percent
 )
-
-// SVG returns the chart as a standalone SVG file, with the names on the left.
-func (c *Chart) SVG() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %[1]d %[2]d" width="%[1]d" height="%[2]d">`,
-		c.nameWidth()+c.Width+8, c.height()+rowHeight)
-	b.WriteString(style)
-	b.WriteString(`<rect width="100%" height="100%" class="paper"/>`)
-	b.WriteString(c.names())
-	fmt.Fprintf(&b, `<svg x="%d" width="%d">%s</svg>`, c.nameWidth(), c.Width, c.timeline())
-	fmt.Fprintf(&b, `<text x="4" y="%d">%s</text>`, c.height()+14, html.EscapeString(c.Caption))
-	b.WriteString("</svg>\n")
-	return b.String()
-}
 
 // SplitSVG returns the names and the timeline as two SVG elements of the same height, so that a page can keep the
 // names in place while the timeline scrolls. The timeline fills the available width.
@@ -244,15 +228,11 @@ func (c *Chart) writeAxis(b *strings.Builder) {
 			break
 		}
 	}
-	text := c.Tick
-	if text == nil {
-		text = func(at time.Time) string { return at.Local().Format(layoutFor(step)) }
-	}
 	for at := roundUp(c.From, step); !at.After(c.To); at = at.Add(step) {
 		x := c.x(at)
 		fmt.Fprintf(b, `<line x1="%.3f%%" x2="%.3f%%" y1="%d" y2="%d" class="grid"/>`, x, x, axisHeight-4, c.height())
 		if x/100*float64(c.Width) < float64(c.Width-minTickWidth/2) {
-			fmt.Fprintf(b, `<text x="%.3f%%" dx="2" y="12" class="tick">%s</text>`, x, html.EscapeString(text(at)))
+			fmt.Fprintf(b, `<text x="%.3f%%" dx="2" y="12" class="tick">%s</text>`, x, at.Local().Format(layoutFor(step)))
 		}
 	}
 }
@@ -279,16 +259,3 @@ func layoutFor(step time.Duration) string {
 	}
 	return "2 Jan"
 }
-
-// style makes a standalone SVG file legible on light and on dark screens. Outages have an outline, so that even the
-// shortest is visible.
-const style = `<style>
-text { fill: #1c2024; font: 12px system-ui, sans-serif } .tick { font-size: 11px } .name { font-weight: 600 }
-.paper { fill: #fff } .row { fill: #f1f3f5 } .grid { stroke: #cfd5da }
-.label { fill: #000; font-size: 11px; pointer-events: none } .above { fill: #d5001f; font-size: 10px }
-.downtime { fill: #d5001f; stroke: #d5001f } .move { fill: #000; opacity: .45 }
-@media (prefers-color-scheme: dark) {
-  text { fill: #e6e9ec } .paper { fill: #16191c } .row { fill: #22272b } .grid { stroke: #394046 }
-  .label { fill: #000 } .above { fill: #ff7a85 }
-}
-</style>`

@@ -16,7 +16,8 @@ func TestSVG(t *testing.T) {
 	row := history.Row(keys, func(*state.Event) string { return "e" })
 	chart := Chart{From: noon, To: at(3000), Width: 600, Rows: []Row{row}}
 
-	svg := chart.SVG()
+	names, timeline := chart.SplitSVG()
+	svg := names + timeline
 	for _, want := range []string{
 		">web<", ">host1</text>", ">2</text>", ">host&lt;</text>", ">250 ms</text>", `<a href="e">`, "down for at most 250 ms",
 	} {

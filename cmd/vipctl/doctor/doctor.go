@@ -81,6 +81,7 @@ func Examine(ctx context.Context, h Host) []Finding {
 		h.checkClock,
 		h.checkScriptDirs,
 		h.checkDisk,
+		h.checkPorts,
 		h.checkPeers,
 		h.checkFirewall,
 		h.checkUnfenced,
@@ -91,7 +92,9 @@ func Examine(ctx context.Context, h Host) []Finding {
 		h.checkDeprecatedPrefixes,
 	}
 	if h.File.Witness {
-		checks = []func(context.Context) []Finding{h.checkNode, h.checkClock, h.checkDisk, h.checkPeers, h.checkFirewall}
+		checks = []func(context.Context) []Finding{
+			h.checkNode, h.checkClock, h.checkDisk, h.checkPorts, h.checkPeers, h.checkFirewall,
+		}
 	}
 	var found []Finding
 	for _, check := range checks {

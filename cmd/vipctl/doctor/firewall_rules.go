@@ -146,7 +146,7 @@ func decodeVerdict(value []byte) expr.Verdict {
 	return result
 }
 
-// isConcatenated reports whether a set's elements are concatenations such as { tcp . 7946 }, which match cannot
+// isConcatenated reports whether a set's elements are concatenations such as { tcp . 7956 }, which match cannot
 // evaluate.
 func isConcatenated(elements []nftables.SetElement, value []byte) bool {
 	const register = 4 // bytes; a value is padded to a multiple

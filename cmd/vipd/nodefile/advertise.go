@@ -30,7 +30,7 @@ func splitAdvertised(text string) (host string, port int, err error) {
 	}
 	invalid := spec.Problem{
 		Text:   fmt.Sprintf("%q is not a valid HOST or HOST:PORT", spec.Short(text)),
-		Remedy: "write it as nas.example.net or 192.0.2.7:17946",
+		Remedy: "write it as nas.example.net or 192.0.2.7:17956",
 	}
 	host = text
 	if strings.Contains(text, ":") {

@@ -8,22 +8,22 @@ import (
 func TestAdvertise(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                       "",
-		"nas.example.net":        "nas.example.net:7946",
-		"nas.example.net:17946":  "nas.example.net:17946",
-		"192.0.2.7":              "192.0.2.7:7946",
-		"192.0.2.7:17946":        "192.0.2.7:17946",
-		"2001:db8::7":            "[2001:db8::7]:7946",
-		"'[2001:db8::7]:17946'":  "[2001:db8::7]:17946",
+		"nas.example.net":        "nas.example.net:7956",
+		"nas.example.net:17956":  "nas.example.net:17956",
+		"192.0.2.7":              "192.0.2.7:7956",
+		"192.0.2.7:17956":        "192.0.2.7:17956",
+		"2001:db8::7":            "[2001:db8::7]:7956",
+		"'[2001:db8::7]:17956'":  "[2001:db8::7]:17956",
 		"0.0.0.0":                "other nodes cannot",
-		"0.0.0.0:17946":          "other nodes cannot",
+		"0.0.0.0:17956":          "other nodes cannot",
 		"nas:0":                  "is not a valid HOST",
 		"nas:65535":              "is not a valid HOST",
 		"nas:http":               "is not a valid HOST",
 		"https://nas":            "is not a valid HOST",
-		"':17946'":               "is not a valid HOST",
+		"':17956'":               "is not a valid HOST",
 		"'[2001:db8::7'":         "is not a valid HOST",
 		"a.example.net b":        "is not a valid HOST",
-		"nas.example.net:1:7946": "is not a valid HOST",
+		"nas.example.net:1:7956": "is not a valid HOST",
 	} {
 		f, err := Parse("f", []byte("advertise: "+text))
 		switch {
@@ -46,7 +46,7 @@ func TestWithFlags(t *testing.T) {
 	w, err := file.WithFlags(true, "192.0.2.7", "/srv/witness")
 	unprivileged := w.Witness && w.Fence == FenceNone && !w.Realtime
 	relocated := w.DataDir == "/srv/witness" && w.Socket == "/srv/witness/vipd.sock"
-	if err != nil || !unprivileged || !relocated || w.AdvertisedAt() != "192.0.2.7:7946" {
+	if err != nil || !unprivileged || !relocated || w.AdvertisedAt() != "192.0.2.7:7956" {
 		t.Errorf("a witness: %+v, %v", w, err)
 	}
 	if _, err := file.WithFlags(true, "nas:x", ""); err == nil {

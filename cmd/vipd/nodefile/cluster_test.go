@@ -17,7 +17,7 @@ import (
 
 func TestInvalidClusterSection(t *testing.T) {
 	for in, want := range map[string]string{
-		"members: [10.0.0.1:7947]": `f:2: cluster.members[0]: "10.0.0.1:7947" is not an IP address or a DNS name: ` +
+		"members: [10.0.0.1:7957]": `f:2: cluster.members[0]: "10.0.0.1:7957" is not an IP address or a DNS name: ` +
 			"write it as 10.9.0.1, 2001:db8::1 or vipd.example.com, without a port",
 		"members: [vipd.example.com]": "f:2: cluster.members: a DNS name requires `expect`: " +
 			"set `expect` to the number of hosts",

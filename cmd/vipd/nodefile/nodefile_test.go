@@ -81,8 +81,8 @@ func TestParseRejectsInvalidFiles(t *testing.T) {
 		{"node is a number", "node: 1", "f:1: node: `1` is not a string: put it in quotes: \"1\""},
 		{"node without a name", "node:", "f:1: node: has no value: give it one or remove the line"},
 		{
-			"listen with a port", "listen: 10.0.0.1:7946",
-			"f:1: listen: 10.0.0.1:7946 is not an address: " +
+			"listen with a port", "listen: 10.0.0.1:7956",
+			"f:1: listen: 10.0.0.1:7956 is not an address: " +
 				"write it as 192.168.1.2 or fe80::2, without a prefix length or port",
 		},
 		{
@@ -130,8 +130,8 @@ func TestParseRejectsInvalidFiles(t *testing.T) {
 			"f:2: cluster_port: `gossip_port` and `cluster_port` are both 7000: use different ports",
 		},
 		{
-			"port equals the other's default", "gossip_port: 7947",
-			"f:1: gossip_port: `gossip_port` and `cluster_port` are both 7947: use different ports",
+			"port equals the other's default", "gossip_port: 7957",
+			"f:1: gossip_port: `gossip_port` and `cluster_port` are both 7957: use different ports",
 		},
 		{
 			"relative directory", "data_dir: lib/vipd",

@@ -24,10 +24,10 @@
 #advertise: nas.example.net
 
 # The UDP and TCP port for gossip and lease renewals. Allow it between all nodes, in both directions.
-gossip_port: 7946
+gossip_port: 7956
 
 # The TCP port for Raft and RPCs. It must differ from gossip_port. Allow it between all nodes, in both directions.
-cluster_port: 7947
+cluster_port: 7957
 
 # The directory for the node's identity, the cluster secret and the Raft log: an absolute path on a local disk. If you
 # delete it, the node has to join the cluster again.

@@ -41,8 +41,8 @@ const maxSocketPath = 107
 // rules holds the limits and the default of each key.
 var rules = spec.Rules{
 	"node":                     spec.NodeName,
-	"gossip_port":              portRange.WithDefault(7946),
-	"cluster_port":             portRange.WithDefault(7947),
+	"gossip_port":              portRange.WithDefault(7956),
+	"cluster_port":             portRange.WithDefault(7957),
 	"data_dir":                 {Default: defaultDataDir},
 	"socket":                   {Default: "/run/vipd/vipd.sock"},
 	"socket_mode":              {Default: "0660"},

@@ -20,7 +20,7 @@ func TestChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []spec.KeyChange{
-		{Key: "listen", Before: "", After: "10.9.0.1"}, {Key: "gossip_port", Before: "7946", After: "1"},
+		{Key: "listen", Before: "", After: "10.9.0.1"}, {Key: "gossip_port", Before: "7956", After: "1"},
 		{Key: "realtime", Before: "true", After: "false"},
 		{Key: "script_dirs", Before: "[/a]", After: "[/a, /b]"}, {Key: "log.level", Before: "info", After: "debug"},
 		{Key: "bonds", Before: "", After: "bond0"},

@@ -1,0 +1,79 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"vipd/cluster/api"
+	"vipd/cmd/vipctl/doctor"
+	"vipd/e2e/harness"
+)
+
+// occupy binds a port on all addresses of a node's host, as another program would.
+func (s *scenario) occupy(n *harness.Node, protocol string, port int) (socket io.Closer) {
+	s.Helper()
+	s.Must(n.Host.Do(func() (err error) {
+		if protocol == "UDP" {
+			socket, err = net.ListenPacket("udp4", fmt.Sprint(":", port))
+		} else {
+			socket, err = net.Listen("tcp4", fmt.Sprint(":", port))
+		}
+		return err
+	}))
+	s.Cleanup(func() { socket.Close() })
+	return socket
+}
+
+// If another program uses one of vipd's ports, init, join and doctor name the port and the key that changes it. The failed
+// commands leave nothing behind, and do not use up the token.
+func TestPortInUse(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 1)
+	n, err := s.AddHost(s.Wait(), "newcomer", harness.NodeOptions{})
+	s.Must(err)
+	token, err := api.Call(s.Wait(), s.Nodes[0].Client, api.TokenRequest{})
+	s.Must(err)
+	for _, tt := range []struct {
+		protocol, key string
+		port          int
+	}{{"TCP", "gossip_port", 7956}, {"UDP", "gossip_port", 7956}, {"TCP", "cluster_port", 7957}} {
+		socket := s.occupy(n, tt.protocol, tt.port)
+		want := fmt.Sprintf("another program uses %s port %d (%s)", tt.protocol, tt.port, tt.key)
+		_, initErr := api.Call(s.Wait(), n.Client, api.InitRequest{})
+		_, joinErr := api.Call(s.Wait(), n.Client, api.JoinRequest{Token: token.Token})
+		for command, err := range map[string]error{"init": initErr, "join": joinErr} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v, want %q", command, err, want)
+			}
+		}
+		found, _ := s.runDoctor(n)
+		if !slices.ContainsFunc(found, func(f doctor.Finding) bool { return strings.Contains(f.Text, want) }) {
+			t.Errorf("doctor: got %+v, want %q", found, want)
+		}
+		s.Must(socket.Close())
+	}
+
+	// Docker Swarm and MetalLB use this port.
+	s.occupy(n, "TCP", 7946)
+	s.occupy(n, "UDP", 7946)
+	_, err = api.Call(s.Wait(), n.Client, api.JoinRequest{Token: token.Token})
+	s.Must(err)
+	found, _ := s.runDoctor(n)
+	if slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.About == "port" }) {
+		t.Errorf("doctor reports the member's own ports: %+v", found)
+	}
+}
+
+func TestJoinFromLoopback(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 1)
+	n, err := s.AddHost(s.Wait(), "newcomer", harness.NodeOptions{Loopback: true})
+	s.Must(err)
+	if _, err := s.Join(s.Wait(), n, s.Nodes[0]); err == nil || !strings.Contains(err.Error(), "set `listen`") {
+		t.Errorf("join: got %v, want an error that names the key", err)
+	}
+}
