@@ -63,17 +63,3 @@ func (c *contacts) awaitResponse(ctx context.Context, id raft.ServerID, since ti
 		return !p.isFailing && !p.lastSentAt.Before(since), nil
 	}, &p.responded)
 }
-
-// awaitReachable blocks until a heartbeat reaches an unreachable peer. It returns false if ctx ends or isLeader returns
-// false first.
-func (c *contacts) awaitReachable(ctx context.Context, id raft.ServerID, isLeader func() bool) bool {
-	for isLeader() && ctx.Err() == nil {
-		if c.reachable(id) {
-			return true
-		}
-		waitCtx, cancel := context.WithTimeout(ctx, time.Second)
-		_ = c.awaitResponse(waitCtx, id, time.Time{}) // the next iteration tells the outcomes apart
-		cancel()
-	}
-	return false
-}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -95,17 +96,25 @@ func (t *transport) AppendEntries(
 	}
 	// After an error, Raft would pause for up to ten seconds and then wait for commitTimeout. Heartbeats continue twice a
 	// second, so waiting for one brings the log to a returning peer much sooner.
-	isLeader := func() bool { return t.hasRole(raft.Leader, args.Term) }
-	for attempt := 1; ; attempt++ {
+	for {
 		err := retryStale(func() error { return t.sendAppend(id, target, args, resp) })
-		if err == nil || attempt == appendAttempts || !t.contacts.awaitReachable(t.ctx, id, isLeader) {
+		if err == nil || isRefusal(err) {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(t.ctx, commitTimeout)
+		_ = t.contacts.awaitResponse(ctx, id, time.Time{}) // A peer that rejects heartbeats still needs the next attempt.
+		cancel()
+		if !t.hasRole(raft.Leader, args.Term) || t.ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-// appendAttempts limits how often an append is sent to a peer that answers heartbeats.
-const appendAttempts = 3
+// isRefusal reports whether repeating an append is pointless. A follower whose log has diverged waits for one with a newer
+// commit index, and the library passes its error on only as text.
+func isRefusal(err error) bool {
+	return errors.Is(err, errDiskStuck) || strings.Contains(err.Error(), ErrDiverged.Error())
+}
 
 func (t *transport) sendAppend(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
