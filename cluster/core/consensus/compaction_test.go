@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
 	"vipd/cluster/core/state"
 	"vipd/e2e/poll"
 )
@@ -54,6 +56,37 @@ func TestLargeCommandsLeaveTheDirectorySmall(t *testing.T) {
 		a.lead()
 		diff(t, "nodes", want.Nodes, a.View().Nodes)
 		diff(t, "TrailingLogs after a restart", uint64(keptEntries), a.raft().ReloadableConfig().TrailingLogs)
+	})
+}
+
+// The response to the first append after a snapshot is lost, so the leader sends that append again.
+func TestAppendAfterASnapshotCanBeRepeated(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, b, _ := threeVoters(t)
+		b.awaitView(a)
+		b.stop()
+		for i := range 60 {
+			a.propose(joinCommand(fmt.Sprint("n", i)))
+		}
+		check(t, a.compact())
+		snapshots, err := a.options.Snapshots.List()
+		check(t, err)
+		b.start(false)
+		a.propose(joinCommand("after"))
+		b.awaitView(a)
+
+		var next raft.Log
+		check(t, a.log.GetLog(snapshots[0].Index+1, &next))
+		request := &raft.AppendEntriesRequest{
+			RPCHeader:    raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte(a.address)},
+			Term:         a.Term(),
+			PrevLogEntry: snapshots[0].Index,
+			PrevLogTerm:  snapshots[0].Term,
+			Entries:      []*raft.Log{&next},
+		}
+		var response raft.AppendEntriesResponse
+		check(t, a.transport.AppendEntries("b", raft.ServerAddress(b.address), request, &response))
+		diff(t, "b accepts the append", true, response.Success)
 	})
 }
 

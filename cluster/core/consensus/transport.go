@@ -244,10 +244,36 @@ func (t *transport) dispatch() {
 			} else if err := t.checkRequest(rpc.Command); err != nil {
 				rpc.Respond(nil, err)
 			} else {
+				t.skipCompacted(rpc.Command)
 				t.deliver(t.ctx, rpc)
 			}
 		}
 	}
+}
+
+// skipCompacted removes the applied entries from an append that begins before this node's log does.
+//
+// A leader repeats an append if the response was lost. Raft rejects one whose previous entry it has only in a snapshot,
+// and the leader then goes back further and sends the snapshot, without end. Applied entries are committed, so every leader
+// has the same ones and Raft need not compare them.
+func (t *transport) skipCompacted(command any) {
+	args, isAppend := command.(*raft.AppendEntriesRequest)
+	r := t.log.raft.Load()
+	if !isAppend || r == nil || isHeartbeat(args) {
+		return
+	}
+	applied := r.AppliedIndex()
+	if args.PrevLogEntry > applied || args.PrevLogEntry == r.LastIndex() {
+		return
+	}
+	if err := t.log.GetLog(max(args.PrevLogEntry, 1), new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
+		return
+	}
+	// Entries beyond those of the append may differ from the leader's, and must not count as committed.
+	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
+	args.Entries = slices.DeleteFunc(args.Entries, func(e *raft.Log) bool { return e.Index <= applied })
+	args.PrevLogEntry = 0
+	args.PrevLogTerm = 0
 }
 
 // deliver hands a request to Raft, unless ctx ends first.

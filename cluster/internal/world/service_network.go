@@ -117,6 +117,9 @@ func (k processKernel) Resolve(
 ) (map[netip.Addr]net.HardwareAddr, error) {
 	w := k.host.world
 	found := map[netip.Addr]net.HardwareAddr{}
+	if err := k.call(func() error { return nil }); err != nil { // A stopped process sends no requests.
+		return nil, err
+	}
 	w.mu.Lock()
 	for _, ip := range ips {
 		if ip == clientIP && k.host.unplugged == 0 {
