@@ -242,7 +242,11 @@ func (c *Client) nextRenewal() Instant {
 		wait /= 2 // retry early, so that a lost datagram costs little
 	}
 	// Retries speed up as the lease runs out. This also covers a lease that the voters have shortened.
-	if left := c.LeaseExpiry().Sub(c.roundSentAt); left > 0 {
+	expiry := c.LeaseExpiry()
+	if c.deadline != 0 {
+		expiry = min(expiry, c.deadline) // The voters that grant the addresses may not be those that respond best.
+	}
+	if left := expiry.Sub(c.roundSentAt); left > 0 {
 		wait = min(wait, max(left*2/5, time.Millisecond))
 	}
 	return c.roundSentAt.Add(wait)

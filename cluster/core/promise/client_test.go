@@ -3,6 +3,7 @@ package promise
 import (
 	"net/netip"
 	"testing"
+	"time"
 )
 
 // started returns a voter that has finished its startup wait, and the time at which it did.
@@ -185,5 +186,27 @@ func TestShortenedLeaseDoesNotDistortTheRoundTrip(t *testing.T) {
 	exchange(now.Add(fast.Renew), m, v, TimingChanged{longer})
 	if got := m.RoundTrip("n1"); got != 0 {
 		t.Errorf("the round trip of immediate responses is %v, want 0", got)
+	}
+}
+
+// When the lease becomes longer, a voter grants the old length until its disk has the new one. A voter in its startup wait
+// may accept the new length at once, but grants nothing, so its response must not postpone the next renewal.
+func TestRenewalFollowsTheGrantsThatExpireFirst(t *testing.T) {
+	own, now := started("n0")
+	slow, _ := started("n1")
+	waiting := NewVoter("n2", now, 1, wan, wan.Lease)
+	waiting.Step(now, LogConfigured{1})
+	own.Step(now, Batch[VoterEvent]{TimingChanged{Timing: wan}, MaxLeaseStored{Lease: wan.Lease}})
+	c := NewClient(7, 0, fast)
+	step := func(event ClientEvent) { exchange(now, c, own, event, slow, waiting) }
+	step(VotersCommitted{1, []string{"n0", "n1", "n2"}})
+	step(Want{Address: x1, Generation: 1})
+	step(TimingChanged{Timing: Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: fast.Margin}})
+	for range 10 {
+		now = c.Deadline()
+		step(Tick{})
+		if !c.addresses[x1].held {
+			t.Fatal("the client has given up its address, although all voters respond")
+		}
 	}
 }
