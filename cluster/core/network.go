@@ -178,9 +178,12 @@ func (c *Core) isMember(node string) bool {
 	return c.View().Nodes[node] != nil || c.inConfiguration(node)
 }
 
-// inConfiguration reports whether a node is in Raft's latest configuration. A joining node has none yet, and has to
-// accept any leader.
+// inConfiguration reports whether a node is in Raft's latest configuration. A joining node has none, or one from the
+// beginning of the log, and has to accept any leader until it has received its own admission.
 func (c *Core) inConfiguration(node string) bool {
+	if isNew := !c.hadState && c.initProfile == nil; isNew && c.Self.EntryIn(c.View()) == nil {
+		return true
+	}
 	servers := c.Raft.Servers()
 	return len(servers) == 0 || servers[node] != ""
 }

@@ -40,7 +40,9 @@ func (h *Host) insert(d *disk) {
 
 // Wipe turns a host off and erases its disk.
 func (h *Host) Wipe() {
-	h.PowerOff()
+	h.unit.Lock()
+	defer h.unit.Unlock()
+	h.powerOff()
 	h.world.note("the disk of %s is wiped", h.Name)
 	h.insert(h.disk.next())
 }

@@ -175,6 +175,11 @@ func (h *Host) Kill() {
 func (h *Host) PowerOff() {
 	h.unit.Lock()
 	defer h.unit.Unlock()
+	h.powerOff()
+}
+
+// powerOff is PowerOff for a caller that holds unit.
+func (h *Host) powerOff() {
 	synctest.Wait() // until no write is in progress, because the disk is copied
 	h.world.fault(func() {
 		h.crash(false)

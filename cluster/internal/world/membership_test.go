@@ -211,3 +211,20 @@ func TestLeaveFailsWithoutQuorum(t *testing.T) {
 		w.Move("g1", h)
 	})
 }
+
+// A joining host receives the log in batches, and the first batches predate the witness that is sending them.
+func TestHostJoinsWhileAWitnessLeads(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
+		mustCall(a, api.RemoveRequest{Node: witness.Name, Force: true})
+		for i := range 200 {
+			mustCall(a, api.PauseRequest{On: i%2 == 0})
+		}
+		w.joinWith(witness, w.token(a))
+		mustCall(b, api.RoleRequest{Node: b.Name, Role: "learner"})
+		mustCall(b, api.RemoveRequest{Node: a.Name, Force: true}) // The witness is now the only voter.
+		a.Wipe()
+		a.Start()
+		w.joinWith(a, w.token(b))
+	})
+}
