@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"flag"
+	"fmt"
 	"log"
 	"slices"
 	"time"
@@ -17,6 +18,20 @@ var benchmarkedFaults = []fault{cableCut, cleanStop, plannedMove}
 
 // crowdedFaults are measured with one lab at a time, because their clients keep the CPUs busy.
 var crowdedFaults = []fault{plannedMove.withCrowd(), cableCut.withCrowd()}
+
+// addressCounts are the sizes of the mass failovers. The largest is the limit of a specification.
+var addressCounts = []int{1000, 4000}
+
+// massFailoverRuns is how often each size is measured, each time in a new cluster.
+const massFailoverRuns = 3
+
+// massFailoverSettings returns the settings of vipd and keepalived with a number of addresses.
+func massFailoverSettings(bin string, addresses int) []setting {
+	return []setting{
+		{id: fmt.Sprint("vipd:", addresses), product: vipd{bin: bin, addresses: addresses}, window: 20 * time.Second},
+		{id: fmt.Sprint("keepalived:", addresses), product: keepalived{addresses: addresses}, window: 20 * time.Second},
+	}
+}
 
 // benchmarkSettings holds the rows of each section of the benchmark.
 type benchmarkSettings struct {
@@ -80,6 +95,11 @@ func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error 
 	}
 	for _, s := range settings.crowd {
 		batches = append(batches, batch{settings: []setting{s}, jobs: r.trialJobs(crowdedFaults, min(*runs, 5))})
+	}
+	for _, addresses := range slices.Repeat(addressCounts, min(*runs, massFailoverRuns)) {
+		for _, s := range massFailoverSettings(bin, addresses) {
+			batches = append(batches, batch{settings: []setting{s}, jobs: []job{r.massFailoverJob(addresses)}})
+		}
 	}
 	for _, b := range batches {
 		if err := r.run(ctx, b); err != nil {

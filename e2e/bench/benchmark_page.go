@@ -58,12 +58,32 @@ func (v benchmarkView) Crowd() table {
 	return t
 }
 
+// MassFailover returns the table of the section with many addresses.
+func (v benchmarkView) MassFailover() table {
+	t := table{{"Addresses", "vipd", "keepalived"}}
+	for _, addresses := range addressCounts {
+		row := []string{fmt.Sprint(addresses)}
+		for _, s := range massFailoverSettings("", addresses) {
+			c := v.Results.cell(s.id, massFailoverID)
+			text := medianAndWorst(c)
+			if down := c.where(func(t trial) bool { return t.EndedDown }); len(down) > 0 {
+				text += ", some stayed **down**" + c.share(down)
+			}
+			row = append(row, text)
+		}
+		t = append(t, row)
+	}
+	return t
+}
+
 // Idle returns the table of idle costs. Its last row is the witness.
 func (v benchmarkView) Idle() table {
-	t := table{{"", "CPU (of one core)", "Memory", "Packets per second", "Traffic"}}
+	t := table{{"", "CPU (of one core)", "Memory", "Packets per second", "Traffic", "Disk writes"}}
 	addRow := func(label string, cost idleCost) {
 		traffic := fmt.Sprintf("%.1f kB/s", cost.Bytes/1000)
-		t = append(t, []string{label, formatCPU(cost), formatMemory(cost), fmt.Sprintf("%.0f", cost.Packets), traffic})
+		packets := fmt.Sprintf("%.0f", cost.Packets)
+		written := fmt.Sprintf("%.0f MB a day", cost.Written*(24*time.Hour).Seconds()/1e6)
+		t = append(t, []string{label, formatCPU(cost), formatMemory(cost), packets, traffic, written})
 	}
 	for _, s := range v.settings.failover {
 		addRow(benchmarkLabels[s.id], meanCost(v.Results.idleCosts(s.id)))

@@ -35,7 +35,7 @@ func (c cell) summary(f fault) string {
 	note("**split brain**", c.where(func(t trial) bool { return t.EndedSplit }))
 	overlapped := recovered.where(func(t trial) bool { return t.TwoHolders > 0 })
 	note("**two holders** for "+formatDuration(overlapped.longestTwoHolders()), overlapped)
-	if f.transient && f.prepare == nil {
+	if f.transient && f.prepare == nil && !f.mustMove {
 		note("moved", recovered.where(func(t trial) bool { return t.Moved && t.TwoHolders == 0 }))
 	}
 	if f.mustMove {

@@ -34,6 +34,7 @@ type cluster struct {
 	// repairs undo the faults since the last call of settle.
 	repairs []func(context.Context) error
 
+	servicesCtx  context.Context // ends when the cluster is closed
 	stopServices context.CancelFunc
 	services     sync.WaitGroup
 }
@@ -48,8 +49,8 @@ func openCluster(ctx context.Context, s setting, probeInterval time.Duration) (*
 	for i, host := range l.Hosts {
 		c.machines = append(c.machines, &machine{Host: host, number: i + 1})
 	}
-	ctx, c.stopServices = context.WithCancel(ctx)
-	if err := c.form(ctx); err != nil {
+	c.servicesCtx, c.stopServices = context.WithCancel(ctx)
+	if err := c.form(c.servicesCtx); err != nil {
 		log := readText(filepath.Join(l.Hosts[0].Dir, "daemon.log"))
 		err = fmt.Errorf("start %s: %w\n%s", s.id, err, log[max(len(log)-2000, 0):])
 		return nil, errors.Join(err, c.close())
@@ -84,11 +85,9 @@ func (c *cluster) form(ctx context.Context) error {
 }
 
 func (c *cluster) provision(ctx context.Context, m *machine) error {
-	listener, err := listenEcho(m.Host)
-	if err != nil {
+	if err := c.startEcho(m); err != nil {
 		return err
 	}
-	c.services.Go(func() { serveEcho(ctx, listener) })
 	// Large clusters are never put under memory pressure, and their copies would take a lot of space.
 	if len(c.machines) == defaultHosts {
 		if err := m.copyPrograms(ctx, c.product.programs()); err != nil {
@@ -96,6 +95,17 @@ func (c *cluster) provision(ctx context.Context, m *machine) error {
 		}
 	}
 	return m.install(c.product.files(m.number))
+}
+
+// startEcho starts the service on a machine.
+func (c *cluster) startEcho(m *machine) error {
+	listener, err := listenEcho(m.Host)
+	if err != nil {
+		return err
+	}
+	m.echo = listener
+	c.services.Go(func() { serveEcho(c.servicesCtx, listener) })
+	return nil
 }
 
 func (c *cluster) close() error {

@@ -74,15 +74,25 @@ func (o comparisonOptions) command() string {
 	return fmt.Sprintf("make compare RUNS=%d", o.runs)
 }
 
+// batches puts the jobs that need a health check in clusters of their own, so that the check does not affect the others.
 func (o comparisonOptions) batches(settings []setting, jobs []job) []batch {
+	plainJobs := slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return j.needsCheck })
+	checkedJobs := slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return !j.needsCheck })
+	together := 1
 	if o.timeLimit > 0 {
-		return []batch{{settings: settings, jobs: jobs, timeLimit: o.timeLimit}}
+		together = len(settings)
 	}
 	var batches []batch
-	for _, s := range settings {
-		batches = append(batches, batch{settings: []setting{s}, jobs: jobs})
+	for plain := range slices.Chunk(settings, together) {
+		var checked []setting
+		for _, s := range plain {
+			checked = append(checked, s.withServiceCheck())
+		}
+		batches = append(batches,
+			batch{settings: plain, jobs: plainJobs, timeLimit: o.timeLimit},
+			batch{settings: checked, jobs: checkedJobs, timeLimit: o.timeLimit / 10})
 	}
-	return batches
+	return slices.DeleteFunc(batches, func(b batch) bool { return len(b.jobs) == 0 })
 }
 
 // printCells prints the measured cells as they would appear on the page. It returns an error if a job has failed.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -12,6 +13,8 @@ var comparisonPage = page{
 	name:  "comparison",
 	view:  func(r *results) any { return comparisonView{r, comparedSettings("")} },
 	chart: comparisonChart,
+	// The README takes all its figures from the comparison.
+	readmeSection: "readme.md.tmpl",
 }
 
 // comparisonView is the data of comparison.md.tmpl.
@@ -21,17 +24,39 @@ type comparisonView struct {
 }
 
 // Defaults returns the table of the default settings.
-func (v comparisonView) Defaults() table { return v.table(false) }
+func (v comparisonView) Defaults() table {
+	return v.table(func(s setting) bool { return !strings.Contains(s.id, ":") })
+}
 
 // Tuned returns the table of the tuned settings.
-func (v comparisonView) Tuned() table { return v.table(true) }
+func (v comparisonView) Tuned() table {
+	return v.table(func(s setting) bool { return strings.Contains(s.id, ":") && !s.isSpecial })
+}
 
-func (v comparisonView) table(tuned bool) table {
+// Special returns the table of the other settings.
+func (v comparisonView) Special() table { return v.table(func(s setting) bool { return s.isSpecial }) }
+
+// ByTolerance returns the failover times of vipd, keepalived and Pacemaker, sorted by the pause that they tolerate.
+func (v comparisonView) ByTolerance() table {
+	settings := slices.DeleteFunc(slices.Clone(v.settings), func(s setting) bool {
+		return !slices.Contains([]string{"vipd", "keepalived", "pacemaker"}, productName(s.id))
+	})
+	slices.SortStableFunc(settings, func(a, b setting) int {
+		return cmp.Compare(v.Results.LongestPause[a.id], v.Results.LongestPause[b.id])
+	})
+	t := table{{"", "Longest pause without a failover", "Downtime after a cut"}}
+	for _, s := range settings {
+		t = append(t, []string{s.id, v.Pause(s.id), v.Results.cell(s.id, cableCut.id).median()})
+	}
+	return t
+}
+
+func (v comparisonView) table(includes func(setting) bool) table {
 	var t table
 	addRow := func(title string, value func(setting) string) {
 		row := []string{title}
 		for _, s := range v.settings {
-			if strings.Contains(s.id, ":") == tuned {
+			if includes(s) {
 				row = append(row, value(s))
 			}
 		}
@@ -48,7 +73,7 @@ func (v comparisonView) table(tuned bool) table {
 	addHeading("Where vipd loses")
 	addFaults(vipdWeaknesses)
 	addRow(rowTitle("Longest pause without a failover", longestPauseID), func(s setting) string { return v.Pause(s.id) })
-	addRow(rowTitle("Idle CPU and memory per host", idleID), v.idle)
+	addRow(rowTitle("Idle CPU and memory per host", idleID), func(s setting) string { return v.Idle(s.id) })
 	addHeading("The holder fails")
 	addFaults(holderFailures)
 	addHeading("Disturbances that need no failover")
@@ -82,8 +107,9 @@ func (v comparisonView) Pause(setting string) string {
 	}
 }
 
-func (v comparisonView) idle(s setting) string {
-	costs := v.Results.idleCosts(s.id)
+// Idle returns the CPU time and the memory that a setting uses on an idle host.
+func (v comparisonView) Idle(setting string) string {
+	costs := v.Results.idleCosts(setting)
 	if len(costs) == 0 {
 		return notMeasured
 	}

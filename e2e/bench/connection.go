@@ -22,7 +22,7 @@ const (
 	crowdPort = 7001
 )
 
-// fate is what happened to a TCP connection that was open and idle during a trial.
+// A fate is what happened to a TCP connection that was open and idle during a trial.
 type fate string
 
 const (
@@ -45,9 +45,9 @@ func listenEcho(h *lab.Host) (listener net.Listener, err error) {
 	return listener, err
 }
 
-// serveEcho echoes on all connections until ctx is done, and then closes the listener.
+// serveEcho echoes on all connections until ctx is done. It accepts new ones until then, or until the listener is closed.
 func serveEcho(ctx context.Context, listener net.Listener) {
-	context.AfterFunc(ctx, func() { listener.Close() })
+	defer context.AfterFunc(ctx, func() { listener.Close() })()
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
 	for {

@@ -9,6 +9,8 @@ import (
 type ctdb struct {
 	// tuned declares a node dead after three missed keepalives of one second, instead of five of five seconds.
 	tuned bool
+	// checked adds an event script that monitors the echo server.
+	checked bool
 }
 
 func (ctdb) programs() []string { return []string{"/usr/sbin/ctdbd", "/usr/libexec/ctdb/ctdb-eventd"} }
@@ -26,7 +28,17 @@ func (c ctdb) files(int) map[string]string {
 	if c.tuned {
 		files["/etc/ctdb/ctdb.tunables"] = "KeepaliveInterval=1\nKeepaliveLimit=3\n"
 	}
+	if c.checked {
+		files["/etc/ctdb/ctdb.tunables"] += "MonitorInterval=1\n"
+		files["/usr/bin/check-echo"] = checkScript
+		files["/etc/ctdb/events/legacy/50.echo.script"] = "#!/bin/sh\n[ \"$1\" != monitor ] || exec /usr/bin/check-echo\n"
+	}
 	return files
+}
+
+func (c ctdb) withServiceCheck() product {
+	c.checked = true
+	return c
 }
 
 func (ctdb) start(ctx context.Context, m *machine) error {

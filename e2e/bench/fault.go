@@ -26,6 +26,9 @@ type fault struct {
 	// timesClients means that the pages report when waiting clients are told. The connections are then opened so early that
 	// the product can have noted them.
 	timesClients bool
+	// killsService means that the holder still replies to the probe, so the downtime lasts until another host replies. Such a
+	// fault runs in a cluster of its own, in which the product has a health check.
+	killsService bool
 	// crowd is the number of waiting clients besides the one that every trial has.
 	crowd int
 }
@@ -40,7 +43,7 @@ const (
 )
 
 var (
-	cableCut    = fault{id: "cut", title: "The holder's cable is cut", inject: cutCable, timesClients: true}
+	cableCut    = fault{id: "cut", title: "The holder is cut off, and keeps its carrier", inject: cutCable, timesClients: true}
 	cleanStop   = fault{id: "stop", title: "The daemon is stopped cleanly", inject: stopCleanly, mustMove: true, timesClients: true}
 	plannedMove = fault{id: "move", title: "An operator moves the VIP", inject: moveVIP, mustMove: true, timesClients: true}
 )
@@ -63,7 +66,10 @@ var (
 	}
 	holderFailures = []fault{
 		cableCut,
-		{id: "reconnect", title: "The cut cable is repaired", prepare: cutAndFailOver, inject: repairCable, transient: true},
+		{id: "reconnect", title: "That cut is repaired", prepare: failOverAfter(cutCable), inject: repairCable, transient: true},
+		{id: "pull", title: "The holder's cable is pulled", inject: pullCable},
+		{id: "replug", title: "That cable is plugged in", prepare: failOverAfter(pullCable), inject: repairCable, transient: true},
+		{id: "service", title: "The service dies", inject: killService, killsService: true},
 		{id: "partition", title: "The holder is partitioned, but clients reach it", inject: partitionHolder},
 		{id: "kill", title: "All processes are killed", inject: killAll},
 		{id: "crash", title: "The protocol's process is killed", inject: killProtocolProcess},
@@ -76,7 +82,11 @@ var (
 		{id: "memory", title: "Memory pressure on the holder for 5 s", inject: reclaimMemory, transient: true},
 		{id: "loss", title: "20 % packet loss between the hosts for 5 s", inject: losePackets, transient: true},
 	}
-	maintenance = []fault{cleanStop, plannedMove}
+	maintenance = []fault{
+		cleanStop,
+		plannedMove,
+		{id: "reboot", title: "The holder reboots, and rejoins", inject: reboot, transient: true, mustMove: true},
+	}
 
 	comparedFaults = slices.Concat(holderFailures, maintenance, vipdWeaknesses, disturbances)
 )
@@ -85,14 +95,43 @@ func cutCable(_ context.Context, _ *cluster, holder *machine) error { return hol
 
 func repairCable(_ context.Context, _ *cluster, holder *machine) error { return holder.Repair() }
 
-func cutAndFailOver(ctx context.Context, c *cluster, holder *machine) error {
-	p, err := probe.Start(c.probeOptions(50 * time.Millisecond))
-	if err != nil {
+func pullCable(_ context.Context, _ *cluster, holder *machine) error { return holder.CutCarrier() }
+
+// failOverAfter returns an action that injects a fault and waits for the failover.
+func failOverAfter(inject action) action {
+	return func(ctx context.Context, c *cluster, holder *machine) error {
+		p, err := probe.Start(c.probeOptions(50 * time.Millisecond))
+		if err != nil {
+			return err
+		}
+		err = errors.Join(inject(ctx, c, holder), c.observe(ctx, p, holder, c.window))
+		_, stopErr := p.Stop()
+		return errors.Join(err, stopErr)
+	}
+}
+
+func killService(_ context.Context, c *cluster, holder *machine) error {
+	holder.needsReboot = true // Pacemaker remembers the failure until then.
+	c.repairs = append(c.repairs, func(context.Context) error { return c.startEcho(holder) })
+	return holder.echo.Close()
+}
+
+// reboot stops the product cleanly, keeps the machine off for a moment, and waits until the cluster is whole again.
+func reboot(ctx context.Context, c *cluster, holder *machine) error {
+	if err := c.product.stop(ctx, holder); err != nil {
 		return err
 	}
-	err = errors.Join(holder.Cut(), c.observe(ctx, p, holder, c.window))
-	_, stopErr := p.Stop()
-	return errors.Join(err, stopErr)
+	err := c.retry(ctx, func() error {
+		if _, err := holder.processesNamed(filepath.Base(c.product.programs()[0])); err == nil {
+			return errors.New("the product has not stopped")
+		}
+		return nil
+	})
+	if err := errors.Join(err, holder.powerOff(ctx), sleep(ctx, c.window/2)); err != nil {
+		return err
+	}
+	_, err = c.settle(ctx)
+	return err
 }
 
 func partitionHolder(_ context.Context, c *cluster, holder *machine) error {

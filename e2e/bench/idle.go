@@ -10,7 +10,7 @@ import (
 // After a warm-up, an idle cluster is measured for idleDuration.
 const (
 	idleWarmUp   = 5 * time.Second
-	idleDuration = 15 * time.Second
+	idleDuration = 30 * time.Second
 )
 
 // idleCost is the resource usage of one host while nothing happens.
@@ -23,6 +23,8 @@ type idleCost struct {
 	// Packets and Bytes are per second, and add up both directions. Bytes includes the Ethernet headers.
 	Packets float64 `json:"packets"`
 	Bytes   float64 `json:"bytes"`
+	// Written is the bytes per second that the product sends to the disk, without the file system's journal.
+	Written float64 `json:"written"`
 }
 
 // usage is a snapshot of a machine's counters.
@@ -31,6 +33,7 @@ type usage struct {
 	cpu            time.Duration
 	memoryKiB      int
 	packets, bytes int
+	written        int
 }
 
 // measureIdle returns the cost of each host. No probe runs meanwhile.
@@ -56,6 +59,7 @@ func (c *cluster) measureIdle(ctx context.Context) ([]idleCost, error) {
 			MemoryKiB: after[i].memoryKiB,
 			Packets:   float64(after[i].packets-before[i].packets) / seconds,
 			Bytes:     float64(after[i].bytes-before[i].bytes) / seconds,
+			Written:   float64(after[i].written-before[i].written) / seconds,
 		})
 	}
 	return costs, nil
@@ -88,6 +92,7 @@ func readUsage(m *machine) (usage, error) {
 	u := usage{at: time.Now(), memoryKiB: all.memory()}
 	for _, p := range all {
 		u.cpu += p.cpuTime()
+		u.written += leadingNumber(valueOf(p.read("io"), "write_bytes:"))
 	}
 	// A line of /proc/net/dev has eight receive counters and eight transmit counters. Both begin with bytes and packets.
 	counters := strings.Fields(valueOf(all[0].read("net/dev"), m.Interface+":"))

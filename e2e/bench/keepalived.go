@@ -3,14 +3,26 @@ package main
 import (
 	"context"
 	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
+
+	"vipd/e2e/lab"
 )
 
-// keepalived runs one VRRP instance. The tracked file exists only for planned moves.
+// keepalived runs one VRRP instance, or one for every sixteen addresses. The tracked file exists only for planned moves.
 type keepalived struct {
 	// advert is the advertisement interval. 0 selects the defaults: VRRP version 2 and one second.
 	advert time.Duration
+	// addresses, if set, is the total number of addresses.
+	addresses int
+	// bfd makes the instance track a BFD session with the client, which stands for the gateway. keepalived's manual advises
+	// against tracking the other VRRP routers in that way.
+	bfd bool
+	// checked adds a health check of the echo server.
+	checked bool
 }
 
 // keepalivedTuning enables intervals below a second, and protects the VRRP process from a busy host. The last
@@ -23,36 +35,93 @@ const keepalivedTuning = `global_defs {
 }
 `
 
-const keepalivedInstance = `track_file demote {
+const keepalivedDemote = `track_file demote {
   file /run/demote
   init_file 0
 }
-vrrp_instance web {
+`
+
+const keepalivedCheck = `vrrp_script echo {
+  script /usr/bin/check-echo
+  user root
+  interval 1
+}
+`
+
+const keepalivedBFD = `bfd_instance %s {
+  neighbor_ip %s
+  min_rx 100
+  min_tx 100
+  multiplier 3
+}
+`
+
+const keepalivedInstance = `vrrp_instance web%d {
   interface eth0
-  virtual_router_id 51
+  virtual_router_id %[1]d
   priority %d
   advert_int %g
   virtual_ipaddress {
-    %s/24
+    %s
   }
-  track_file {
-    demote
-  }
-}
+%s}
 `
 
 func (keepalived) programs() []string { return []string{"/usr/sbin/keepalived"} }
 
 func (k keepalived) files(host int) map[string]string {
-	config := fmt.Sprintf(keepalivedInstance, vrrpPriority(host), 1.0, vip)
+	files := map[string]string{}
+	track := func(kind, name string) string { return fmt.Sprintf("  track_%s {\n    %s\n  }\n", kind, name) }
+	config := keepalivedDemote
+	tracked := track("file", "demote")
+	advert := time.Second
 	if k.advert > 0 {
-		config = keepalivedTuning + fmt.Sprintf(keepalivedInstance, vrrpPriority(host), k.advert.Seconds(), vip)
+		config = keepalivedTuning + config
+		advert = k.advert
 	}
-	return map[string]string{"/etc/keepalived/keepalived.conf": config}
+	if k.bfd {
+		config += fmt.Sprintf(keepalivedBFD, "gateway", clientAddress)
+		tracked += track("bfd", "gateway")
+	}
+	if k.checked {
+		files["/usr/bin/check-echo"] = checkScript
+		config += keepalivedCheck
+		tracked += track("script", "echo")
+	}
+	for i, addresses := range slices.Collect(slices.Chunk(manyAddresses(k.addresses), 16)) {
+		config += fmt.Sprintf(keepalivedInstance,
+			i+1, vrrpPriority(host), advert.Seconds(), strings.Join(addresses, "\n    "), tracked)
+	}
+	files["/etc/keepalived/keepalived.conf"] = config
+	return files
+}
+
+func (k keepalived) withServiceCheck() product {
+	k.checked = true
+	return k
 }
 
 func (keepalived) start(ctx context.Context, m *machine) error {
 	return m.spawn(ctx, "keepalived", "--dont-fork", "--log-console")
+}
+
+// bootstrap starts the other end of the BFD sessions, which is another keepalived. It ends with the lab.
+func (k keepalived) bootstrap(_ context.Context, c *cluster) error {
+	if !k.bfd {
+		return nil
+	}
+	var config string
+	for _, m := range c.machines {
+		config += fmt.Sprintf(keepalivedBFD, m.Name, hostAddress(m.number))
+	}
+	path := filepath.Join(c.lab.Client.Dir, "keepalived")
+	if err := writeFile(path+".conf", []byte(config), 0o644); err != nil {
+		return err
+	}
+	_, err := c.lab.Client.Start(lab.Spec{Name: "gateway", Path: "keepalived", Init: true, Args: []string{
+		"--dont-fork", "--log-console", "--use-file", path + ".conf", "--pid", path + ".pid", "--bfd_pid", path + "-bfd.pid",
+	}})
+	return err
 }
 
 func (keepalived) stop(_ context.Context, m *machine) error {

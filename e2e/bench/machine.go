@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,6 +28,8 @@ type machine struct {
 	programs []string
 	// needsReboot is set by faults that leave the product dead or confused.
 	needsReboot bool
+	// echo is the socket of the service. Closing it kills the service.
+	echo net.Listener
 
 	// power serialises boot and powerOff, because a fence agent can cut the power at any time.
 	power sync.Mutex

@@ -12,6 +12,8 @@ import (
 type pacemaker struct {
 	// tuned lowers Corosync's token timeout to 0.5 s and checks the address every second.
 	tuned bool
+	// checked adds a resource that monitors the echo server.
+	checked bool
 }
 
 const corosyncConfig = `totem {
@@ -61,8 +63,29 @@ const pacemakerResources = `<resources>
         <op id="tickle-monitor" name="monitor" interval="%[2]s"/>
       </operations>
     </primitive>
-  </group>
+%[4]s  </group>
 </resources>
+`
+
+// pacemakerCheck moves the group at the first failure, instead of restarting the resource in place.
+const pacemakerCheck = `    <primitive id="echo" class="ocf" provider="lab" type="echo">
+      <meta_attributes id="echo-meta">
+        <nvpair id="echo-threshold" name="migration-threshold" value="1"/>
+      </meta_attributes>
+      <operations>
+        <op id="echo-monitor" name="monitor" interval="1s"/>
+      </operations>
+    </primitive>
+`
+
+// echoAgent is a resource agent that only monitors, because the echo server runs on every host. Exit code 7 means stopped.
+const echoAgent = `#!/bin/sh
+case $1 in
+meta-data) echo '<resource-agent name="echo"><version>1.0</version><parameters/><actions/></resource-agent>' ;;
+start) touch /run/echo ;;
+stop) rm -f /run/echo ;;
+monitor) [ -e /run/echo ] || exit 7; exec /usr/bin/check-echo ;;
+esac
 `
 
 // fenceAgent operates the lab's power switch; see [cluster.servePowerSwitch].
@@ -99,16 +122,30 @@ func (p pacemaker) files(int) map[string]string {
 		nodes += fmt.Sprintf("  node {\n    name: node%[1]d\n    nodeid: %[1]d\n    ring0_addr: %[2]s\n  }\n",
 			host, hostAddress(host))
 	}
-	return map[string]string{
+	var check string
+	if p.checked {
+		check = pacemakerCheck
+	}
+	files := map[string]string{
 		"/etc/corosync/corosync.conf":  fmt.Sprintf(corosyncConfig, timing, nodes),
 		"/etc/corosync/authkey":        strings.Repeat("a key that is used only in the lab\n", 4),
-		"/etc/pacemaker/resources.xml": fmt.Sprintf(pacemakerResources, vip, monitor, echoPort),
+		"/etc/pacemaker/resources.xml": fmt.Sprintf(pacemakerResources, vip, monitor, echoPort, check),
 		"/usr/sbin/fence_lab":          fenceAgent,
 	}
+	if p.checked {
+		files["/usr/bin/check-echo"] = checkScript
+		files["/usr/lib/ocf/resource.d/lab/echo"] = echoAgent
+	}
+	return files
+}
+
+func (p pacemaker) withServiceCheck() product {
+	p.checked = true
+	return p
 }
 
 func (pacemaker) start(ctx context.Context, m *machine) error {
-	return m.spawn(ctx, "sh", "-c", "mkdir -p /run/resource-agents; corosync -f & exec pacemakerd")
+	return m.spawn(ctx, "sh", "-c", "mkdir -p /run/resource-agents; corosync -f & pacemakerd && kill $!")
 }
 
 func (pacemaker) bootstrap(ctx context.Context, c *cluster) error {
@@ -120,7 +157,7 @@ func (pacemaker) bootstrap(ctx context.Context, c *cluster) error {
 }
 
 func (pacemaker) stop(_ context.Context, m *machine) error {
-	return m.signalOldest("pacemakerd", syscall.SIGTERM)
+	return m.signalOldest("pacemakerd", syscall.SIGTERM) // The start script then stops Corosync.
 }
 
 func (pacemaker) move(ctx context.Context, from, to *machine) error {

@@ -30,3 +30,26 @@ func TestRenderIncompleteResults(t *testing.T) {
 		}
 	}
 }
+
+// The pages and the README's figures must be those of the saved results. To update them, run: go run ./e2e/bench render
+func TestPagesAreCurrent(t *testing.T) {
+	t.Chdir("../..")
+	for _, p := range []page{comparisonPage, benchmarkPage} {
+		r, err := loadResults(p.resultsPath())
+		if err != nil {
+			t.Fatal(err)
+		}
+		files, err := p.render(r)
+		if err == nil && p.readmeSection != "" {
+			files["README.md"], err = p.updateReadme(readText("README.md"), r)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for path, want := range files {
+			if readText(path) != want {
+				t.Errorf("%s is out of date", path)
+			}
+		}
+	}
+}

@@ -38,6 +38,15 @@ type switchConfigurer interface {
 	configureSwitch(ctx context.Context, c *cluster) error
 }
 
+// serviceChecker is a product that can move the VIP away from a dead service.
+type serviceChecker interface {
+	// withServiceCheck returns the product with a check that connects to the echo server every second.
+	withServiceCheck() product
+}
+
+// checkScript fails unless the host's echo server accepts a connection.
+var checkScript = fmt.Sprintf("#!/bin/bash\nexec 3</dev/tcp/127.0.0.1/%d\n", echoPort)
+
 // setting is a product with a particular configuration. It is one column of a table.
 type setting struct {
 	// id names the setting in flags, results and tables. It is "PRODUCT" for the defaults, or "PRODUCT:VARIANT".
@@ -51,7 +60,21 @@ type setting struct {
 	labs int
 	// hosts is the cluster size. 0 means three.
 	hosts int
+	// isSpecial puts the setting in a table of its own, because it differs from the default in more than speed.
+	isSpecial bool
 }
+
+// withServiceCheck returns the setting with a health check, if its product has such a thing.
+func (s setting) withServiceCheck() setting {
+	if checker, ok := s.product.(serviceChecker); ok {
+		s.product = checker.withServiceCheck()
+	}
+	s.window += serviceWindow
+	return s
+}
+
+// serviceWindow is the time that a check may take to notice a dead service, besides the setting's window.
+const serviceWindow = 2 * time.Second
 
 // comparedSettings returns the columns of the comparison. bin is the directory of vipd's programs.
 func comparedSettings(bin string) []setting {
@@ -69,14 +92,39 @@ func comparedSettings(bin string) []setting {
 		{id: "frr:100ms", product: frr{advert: 100 * time.Millisecond}, window: 8 * time.Second, labs: 1},
 		{id: "pacemaker:tuned", product: pacemaker{tuned: true}, window: 12 * time.Second, listingInterval: time.Second, labs: 1},
 		{id: "ctdb:tuned", product: ctdb{tuned: true}, window: 21 * time.Second, labs: 2},
+
+		{
+			id: "vipd:wan", product: vipd{bin: bin, profile: "wan"}, isSpecial: true,
+			window: 6 * time.Second, listingInterval: time.Second, labs: 1,
+		},
+		{
+			id: "vipd:vrrp", product: vipd{bin: bin, fallback: true}, isSpecial: true,
+			window: 9 * time.Second, listingInterval: time.Second, labs: 1,
+		},
+		{id: "keepalived:bfd", product: keepalived{bfd: true}, isSpecial: true, window: 6 * time.Second, labs: 1},
 	}
 }
 
 // hostAddress returns the address that the lab assigns to a host.
 func hostAddress(host int) string { return fmt.Sprintf("10.9.0.%d", host) }
 
-// vrrpPriority returns 200, 150 and 100 for the three hosts.
-func vrrpPriority(host int) int { return 250 - 50*host }
+// clientAddress is the address that the lab assigns to its client.
+var clientAddress = hostAddress(254)
+
+// vrrpPriority returns the priority of one of the three hosts. The first backup's is high, because VRRP adds a delay that
+// grows as the priority falls (RFC 9568, section 6.1). The second backup's is lower, so that the two do not race.
+func vrrpPriority(host int) int { return [...]int{1: 254, 2: 253, 3: 200}[host] }
+
+// manyAddresses returns the watched VIP and further addresses, count in total, each with its prefix length.
+func manyAddresses(count int) []string {
+	addresses := []string{vip.String() + "/24"}
+	for next := firstExtraAddress; len(addresses) < count; next = next.Next() {
+		addresses = append(addresses, next.String()+"/16")
+	}
+	return addresses
+}
+
+var firstExtraAddress = netip.MustParseAddr("10.20.0.1")
 
 // requireFirstHost is the readiness check of products that preempt: they are stable only once the host with the highest
 // priority holds the VIP.

@@ -33,8 +33,6 @@ type results struct {
 	Idle         []idleCost               `json:"idle"`
 	// Failed lists the jobs that did not produce a result, each as "SETTING JOB".
 	Failed []string `json:"failed,omitempty"`
-	// Note is shown on the page. Anyone who edits the saved results must explain the change here.
-	Note string `json:"note,omitempty"`
 
 	cpuAtStart cpuTicks
 }
@@ -150,6 +148,7 @@ func meanCost(costs []idleCost) idleCost {
 		mean.MemoryKiB += cost.MemoryKiB / len(costs)
 		mean.Packets += cost.Packets / n
 		mean.Bytes += cost.Bytes / n
+		mean.Written += cost.Written / n
 	}
 	return mean
 }

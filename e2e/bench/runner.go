@@ -23,6 +23,8 @@ type job struct {
 	run func(context.Context, *cluster) error
 	// optional jobs are skipped once the time limit has passed.
 	optional bool
+	// needsCheck is set if the product must have a health check.
+	needsCheck bool
 }
 
 // batch is a list of jobs to run for each of several settings, all at the same time and each in its own labs.
@@ -139,7 +141,7 @@ func (r *runner) trialJobs(faults []fault, runs int) []job {
 	for round := range runs {
 		for _, f := range faults {
 			run := func(ctx context.Context, c *cluster) error { return r.recordTrial(ctx, c, f) }
-			jobs = append(jobs, job{id: f.id, run: run, optional: round > 0})
+			jobs = append(jobs, job{id: f.id, run: run, optional: round > 0, needsCheck: f.killsService})
 		}
 	}
 	return jobs

@@ -33,6 +33,16 @@ type trial struct {
 	evidence string
 }
 
+// countUntilMoved sets the downtime to the time from a fault until another host replied.
+func (t *trial) countUntilMoved(changes []probe.Change, injected time.Time) {
+	i := slices.IndexFunc(changes, func(c probe.Change) bool { return c.At.After(injected) })
+	if i < 0 {
+		t.EndedDown = true
+		return
+	}
+	t.Downtime = changes[i].At.Sub(injected)
+}
+
 // evidenceRoot receives a directory for each trial with two holders.
 const evidenceRoot = "bin/split-brain"
 
@@ -76,6 +86,9 @@ func (c *cluster) runTrial(ctx context.Context, f fault) (trial, error) {
 	}
 
 	t := evaluate(report)
+	if f.killsService {
+		t.countUntilMoved(report.Address(vip).Changes, injected)
+	}
 	t.Setting = c.id
 	t.Fault = f.id
 	var told time.Time

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 )
@@ -11,7 +13,8 @@ import (
 // shortestLease holds the arguments of `vipctl profile` for a lease of 22 ms, which is safe only on bare metal.
 const shortestLease = "--lease 22ms --renew 5ms --margin 5ms"
 
-// vipd is set up as in the README, except that all three hosts can hold the VIP.
+// vipd is set up as in the README, except that all three hosts can hold the VIP. Like keepalived, it prefers the first host.
+// Damping is off, because the trials repeat a fault more than once a minute.
 type vipd struct {
 	// bin is the directory of vipd and vipctl.
 	bin string
@@ -21,6 +24,12 @@ type vipd struct {
 	witness bool
 	// extraGroups is the number of groups besides the watched one.
 	extraGroups int
+	// addresses, if set, is the total number of addresses. They are in groups of four, which all prefer the first host.
+	addresses int
+	// fallback sets `on_quorum_loss: vrrp`.
+	fallback bool
+	// checked adds a health check of the echo server.
+	checked bool
 }
 
 func (v vipd) programs() []string { return []string{filepath.Join(v.bin, "vipd")} }
@@ -30,13 +39,37 @@ func (v vipd) files(host int) map[string]string {
 	if v.witness && host == 3 {
 		node += "witness: true\n"
 	}
-	groups := fmt.Sprintf("groups:\n- {name: web, interface: eth0, addresses: [%s/24]}\n", vip)
+	return map[string]string{"/etc/vipd/vipd.yaml": node, "/etc/vipd/vips.yaml": v.specification()}
+}
+
+func (v vipd) specification() string {
+	options := "priorities: {node1: 120, node2: 110}, damping: 0s"
+	if v.fallback {
+		options += ", on_quorum_loss: vrrp"
+	}
+	text := "groups:\n"
+	if v.checked {
+		options += ", checks: [echo]"
+		text = fmt.Sprintf("checks:\n- {name: echo, tcp: \"127.0.0.1:%d\", interval: 1s}\n", echoPort) + text
+	}
+	for i, addresses := range slices.Collect(slices.Chunk(manyAddresses(v.addresses), 4)) {
+		name := "web"
+		if i > 0 {
+			name += strconv.Itoa(i)
+		}
+		text += fmt.Sprintf("- {name: %s, interface: eth0, addresses: [%s], %s}\n", name, strings.Join(addresses, ", "), options)
+	}
 	address := vip
 	for i := range v.extraGroups {
 		address = address.Next()
-		groups += fmt.Sprintf("- {name: extra%d, interface: eth0, addresses: [%s/24]}\n", i, address)
+		text += fmt.Sprintf("- {name: extra%d, interface: eth0, addresses: [%s/24]}\n", i, address)
 	}
-	return map[string]string{"/etc/vipd/vipd.yaml": node, "/etc/vipd/vips.yaml": groups}
+	return text
+}
+
+func (v vipd) withServiceCheck() product {
+	v.checked = true
+	return v
 }
 
 func (v vipd) start(ctx context.Context, m *machine) error {
@@ -53,7 +86,8 @@ func (v vipd) bootstrap(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	if err := v.vipctl(ctx, first, "apply -f /etc/vipd/vips.yaml"); err != nil {
+	// The additional addresses are outside the hosts' subnet, which needs --force.
+	if err := v.vipctl(ctx, first, "apply --force --timeout 2m -f /etc/vipd/vips.yaml"); err != nil {
 		return err
 	}
 	// Without arguments, the command only prints the profile.
@@ -79,6 +113,9 @@ func (v vipd) undoMove(ctx context.Context, from *machine) error {
 }
 
 func (v vipd) ready(ctx context.Context, _ *cluster, holder *machine) error {
+	if err := requireFirstHost(holder); err != nil {
+		return err
+	}
 	// The exit code also reports warnings, such as that of a disk that all machines share.
 	return holder.expect(ctx, v.command("status")+" || true", "can fail without an outage")
 }
