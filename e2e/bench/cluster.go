@@ -227,6 +227,7 @@ func (c *cluster) probeOptions(interval time.Duration) probe.Options {
 		Interval:       interval,
 		CensusInterval: max(2*interval, time.Duration(len(c.machines))*3*time.Millisecond),
 		Threshold:      interval * 3 / 2,
+		Relearn:        time.Second,
 	}
 	for _, m := range c.machines {
 		o.Hosts = append(o.Hosts, probe.Station{Name: m.Name, MAC: m.MAC})

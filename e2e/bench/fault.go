@@ -67,7 +67,7 @@ var (
 	holderFailures = []fault{
 		cableCut,
 		{id: "reconnect", title: "That cut is repaired", prepare: failOverAfter(cutCable), inject: repairCable, transient: true},
-		{id: "pull", title: "The holder's cable is pulled", inject: pullCable},
+		{id: "pull", title: "The holder's cable is pulled", inject: pullCable, timesClients: true},
 		{id: "replug", title: "That cable is plugged in", prepare: failOverAfter(pullCable), inject: repairCable, transient: true},
 		{id: "service", title: "The service dies", inject: killService, killsService: true},
 		{id: "partition", title: "The holder is partitioned, but clients reach it", inject: partitionHolder},
