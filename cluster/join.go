@@ -64,7 +64,7 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 	if err := checkNoOtherVRRP(r.Force); err != nil {
 		return api.MemberResult{}, err
 	}
-	if m == nil && n.bootstrapping.Load() == nil { // Otherwise this daemon has bound the ports itself.
+	if m == nil {
 		if err := n.checkReachable(token.Peers); err != nil {
 			return api.MemberResult{}, err
 		}
@@ -94,6 +94,7 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 func (n *Node) checkReachable(peers []storage.Peer) error {
 	n.mu.Lock()
 	o := n.options
+	listensItself := n.discovery != nil
 	n.mu.Unlock()
 	isOnThisHost := func(p storage.Peer) bool {
 		at, _ := netip.ParseAddrPort(p.Address) // An invalid address is on no host.
@@ -103,6 +104,9 @@ func (n *Node) checkReachable(peers []storage.Peer) error {
 	if o.Listen.IsLoopback() && o.Advertise == "" && !slices.ContainsFunc(peers, isOnThisHost) {
 		return fmt.Errorf("this node listens on %s, which other hosts cannot reach; "+
 			"set `listen` in the node file to an address on the cluster's network, and restart vipd", o.Listen)
+	}
+	if listensItself {
+		return nil
 	}
 	if problems := platform.CheckPorts(o.Network, o.Listen, o.GossipPort, o.ClusterPort); len(problems) > 0 {
 		return problems[0]

@@ -60,7 +60,7 @@ func TestFormCluster(t *testing.T) {
 		}
 	}
 	s.awaitHealthy()
-	// A follower learns of a commit up to 100 ms after the leader.
+	// A follower learns of a commit a moment after the leader.
 	want := map[string]string{"node1": "voter", "node2": "voter", "node3": "voter"}
 	for _, n := range s.Nodes {
 		s.Await(n.Name+" sees three voters", func(context.Context) error {

@@ -41,7 +41,7 @@ type Entry struct {
 }
 
 // LastQuorum records when this node last had a quorum, by its wall clock, and in which boot. It is saved only along
-// with other writes, so it may be a few seconds early after a power loss. Only the history uses it.
+// with other writes, so it may be ten seconds early after a power loss. Only the history uses it.
 type LastQuorum struct {
 	At   time.Time `json:"at"`
 	Boot string    `json:"boot"`

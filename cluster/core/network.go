@@ -105,7 +105,7 @@ func (c *Core) openRaft() (err error) {
 	stream := trust.RaftStream{
 		Listener:        c.mux.Listener(trust.RaftProtocol),
 		Credentials:     c.Keyring.Credentials,
-		InConfiguration: c.inConfiguration,
+		InConfiguration: c.mayLead,
 	}
 	c.verifier = signing.NewVerifier(signing.VerifierOptions{
 		Self:       c.Self,
@@ -178,12 +178,15 @@ func (c *Core) isMember(node string) bool {
 	return c.View().Nodes[node] != nil || c.inConfiguration(node)
 }
 
-// inConfiguration reports whether a node is in Raft's latest configuration. A joining node has none, or one from the
-// beginning of the log, and has to accept any leader until it has received its own admission.
+// mayLead reports whether this node accepts a witness as Raft's leader. A joining node receives the log from its beginning,
+// which may predate the witness.
+func (c *Core) mayLead(witness string) bool {
+	return !c.Raft.IsAdmitted() || c.inConfiguration(witness)
+}
+
+// inConfiguration reports whether a node is in Raft's latest configuration. A joining node has none yet, and has to
+// accept any leader.
 func (c *Core) inConfiguration(node string) bool {
-	if isNew := !c.hadState && c.initProfile == nil; isNew && c.Self.EntryIn(c.View()) == nil {
-		return true
-	}
 	servers := c.Raft.Servers()
 	return len(servers) == 0 || servers[node] != ""
 }

@@ -14,10 +14,10 @@ const MaxFileSize = 4 << 20
 // limits are checked before anything is allocated. They leave room for a specification with the maximum number of
 // groups and addresses.
 const (
-	maxListLength   = maxAddresses // elements of one list
-	maxListElements = 100_000      // elements of all lists together
-	maxValues       = 500_000      // list elements and mapping entries together
-	maxYAMLEntries  = 250_000      // see countYAMLEntries
+	maxListLength   = 4 * maxAddresses // elements of one list; Validate names the limit for a list that is a little too long
+	maxListElements = 100_000          // elements of all lists together
+	maxValues       = 500_000          // list elements and mapping entries together
+	maxYAMLEntries  = 250_000          // see countYAMLEntries
 	maxJSONDepth    = 32
 )
 

@@ -39,7 +39,7 @@ const (
 	flushWindow = 100 * time.Millisecond
 	flushPause  = 20 * time.Millisecond
 
-	// A step waits for at most maxBatchTime while grants are arriving, and looks every batchPoll.
+	// A step waits for at most maxBatchTime while grants are arriving, and checks every batchPoll.
 	batchPoll    = 2 * time.Millisecond
 	maxBatchTime = 500 * time.Millisecond
 )

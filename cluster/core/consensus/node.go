@@ -142,16 +142,18 @@ func (n *Node) stopOnDiskFailure() {
 }
 
 // announceCommits makes the leader append an empty entry after each change of its view, which tells the followers that the
-// change is committed. The library otherwise tells them only after commitTimeout, and a short one is most of what an idle
-// cluster costs.
+// change is committed. The library otherwise tells them only after commitTimeout, and a short timeout would cause most of
+// an idle cluster's load.
 func (n *Node) announceCommits() {
 	committed := loop.Subscribe(n.Commits())
+	var announced uint64
 	for {
 		select {
 		case <-n.transport.ctx.Done():
 			return
 		case <-committed:
-			if n.raft().State() == raft.Leader {
+			if index := n.View().Index; index > announced && n.raft().State() == raft.Leader {
+				announced = index
 				n.raft().Barrier(enqueueTimeout) // After a failure, the followers wait for commitTimeout.
 			}
 		}

@@ -94,8 +94,8 @@ func (t *transport) AppendEntries(
 	if err := t.awaitDemotionCommit(id, args); err != nil {
 		return err
 	}
-	// After an error, Raft would pause for up to ten seconds and then wait for commitTimeout. Heartbeats continue twice a
-	// second, so waiting for one brings the log to a returning peer much sooner.
+	// After an error, Raft would pause for up to ten seconds and then wait for commitTimeout. Failed heartbeats are retried
+	// twice a second, so waiting for one brings the log to a returning peer much sooner.
 	for {
 		err := retryStale(func() error { return t.sendAppend(id, target, args, resp) })
 		if err == nil || isRefusal(err) {
@@ -104,13 +104,22 @@ func (t *transport) AppendEntries(
 		ctx, cancel := context.WithTimeout(t.ctx, commitTimeout)
 		_ = t.contacts.awaitResponse(ctx, id, time.Time{}) // A peer that rejects heartbeats still needs the next attempt.
 		cancel()
-		if !t.hasRole(raft.Leader, args.Term) || t.ctx.Err() != nil {
+		if !t.replicatesTo(id, args.Term) {
 			return err
 		}
 	}
 }
 
-// isRefusal reports whether repeating an append is pointless. A follower whose log has diverged waits for one with a newer
+// replicatesTo reports whether this node still leads in a term, and a peer is still in its configuration.
+func (t *transport) replicatesTo(id raft.ServerID, term uint64) bool {
+	if t.ctx.Err() != nil || !t.hasRole(raft.Leader, term) {
+		return false
+	}
+	servers := t.log.raft.Load().GetConfiguration().Configuration().Servers
+	return slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == id })
+}
+
+// isRefusal reports whether repeating an append is pointless. A follower whose log has diverged needs an append with a newer
 // commit index, and the library passes its error on only as text.
 func isRefusal(err error) bool {
 	return errors.Is(err, errDiskStuck) || strings.Contains(err.Error(), ErrDiverged.Error())

@@ -108,13 +108,19 @@ func (g *VoteGuard) MayVote(candidate LogPosition) bool {
 	return g.complete && freshTerm && !g.remembered.IsNewer(candidate)
 }
 
-// isIntactMember reports whether the disk is undamaged and belongs to the member with this node's name.
-func (g *VoteGuard) isIntactMember() bool {
+// IsAdmitted reports whether this node's log has a member with its name and data directory. It is false on a node that is
+// joining, until that node has received its own admission.
+func (g *VoteGuard) IsAdmitted() bool {
 	// A view that lacks the name may simply predate this node's admission.
 	if view := g.fsm.view.Load(); view.Nodes[g.name] != nil {
 		g.ObserveState(view)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !g.replaced && !errors.Is(g.disk.Err(), storage.ErrDamaged)
+	return !g.replaced
+}
+
+// isIntactMember reports whether the disk is undamaged and belongs to the member with this node's name.
+func (g *VoteGuard) isIntactMember() bool {
+	return g.IsAdmitted() && !errors.Is(g.disk.Err(), storage.ErrDamaged)
 }

@@ -19,7 +19,7 @@ const stateVersion = 3
 const (
 	// costPerByte is about twenty times as long as a slow machine takes to save a byte.
 	costPerByte = 2 * time.Microsecond
-	// maxDebt is the cost of the bytes that may be saved at once.
+	// Saving pauses while the cost that time has not paid off yet exceeds maxDebt.
 	maxDebt = 200 * time.Millisecond
 )
 

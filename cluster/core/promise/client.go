@@ -192,7 +192,7 @@ func (c *Client) Settled() bool {
 }
 
 // AwaitsGrants reports whether a voter that still responds may have more grants for the client, and no quorum has sent all
-// of its own.
+// its grants.
 func (c *Client) AwaitsGrants(now Instant) bool {
 	if c.isQuorum(func(p *peer) bool { return p.number >= c.round && !p.hasMoreGrants }) {
 		return false

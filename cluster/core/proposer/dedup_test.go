@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 )
@@ -82,21 +84,32 @@ func TestDedupForgetsByTermAndAge(t *testing.T) {
 	}
 }
 
+// countingProposer returns a proposer whose Raft counts the commands that it applies.
+func countingProposer(t *testing.T) (*Proposer, *atomic.Int64) {
+	applied := new(atomic.Int64)
+	count := func(committed, _ *state.State) *state.State {
+		applied.Add(1)
+		return committed
+	}
+	return proposerOf("a", clustertest.RaftOfOne(t, func(o *consensus.Options) { o.Verify = count })), applied
+}
+
 // A node that timed out retries its status commands as new proposals.
 func TestOutdatedCommandIsNotAppended(t *testing.T) {
-	proposer := proposerOf("a", clustertest.RaftOfOne(t))
+	proposer, applied := countingProposer(t)
 	clustertest.Commit(t, proposer.Raft, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
 	for _, cmd := range []state.Command{
 		clustertest.StartedCommand("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}},
 	} {
-		want := outcome{Index: proposer.Raft.View().Index + 1}
+		before := applied.Load()
 		for _, id := range []string{"1", "2"} {
 			got, err := proposer.Receive(t.Context(), proposal{
 				Command: cmd, Term: proposer.Raft.Term(), ID: cmd.Name() + id,
 			})
 			clustertest.Check(t, err)
-			clustertest.Diff(t, cmd.Name(), want, got)
+			clustertest.Diff(t, cmd.Name(), outcome{Index: proposer.Raft.View().Index}, got)
 		}
+		clustertest.Diff(t, "entries for "+cmd.Name(), 1, applied.Load()-before)
 	}
 	before := proposer.Raft.View().Index
 	behind := clustertest.StartedCommand("b")
@@ -109,7 +122,7 @@ func TestOutdatedCommandIsNotAppended(t *testing.T) {
 
 // When many hosts start at once, the leader lags and each of them retries many times.
 func TestConcurrentRetriesAreAppendedOnce(t *testing.T) {
-	proposer := proposerOf("a", clustertest.RaftOfOne(t))
+	proposer, applied := countingProposer(t)
 	clustertest.Commit(t, proposer.Raft, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
 	clustertest.Commit(t, proposer.Raft, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	takeover := clustertest.Give(proposer.Raft.View(), "b", "web")
@@ -119,7 +132,7 @@ func TestConcurrentRetriesAreAppendedOnce(t *testing.T) {
 	for _, cmd := range []state.Command{
 		clustertest.StartedCommand("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}, takeover, explanation,
 	} {
-		before := proposer.Raft.View().Index
+		before := applied.Load()
 		var copies sync.WaitGroup
 		for i := range 20 {
 			copies.Go(func() {
@@ -132,6 +145,6 @@ func TestConcurrentRetriesAreAppendedOnce(t *testing.T) {
 			})
 		}
 		copies.Wait()
-		clustertest.Diff(t, "entries for "+cmd.Name(), 1, proposer.Raft.View().Index-before)
+		clustertest.Diff(t, "entries for "+cmd.Name(), 1, applied.Load()-before)
 	}
 }

@@ -76,9 +76,9 @@ func RaftNode(
 }
 
 // RaftOfOne returns the leader of a cluster with one registered node, a.
-func RaftOfOne(t testing.TB) *consensus.Node {
+func RaftOfOne(t testing.TB, options ...func(*consensus.Options)) *consensus.Node {
 	t.Helper()
-	a, _ := RaftNode(t, "a", true)
+	a, _ := RaftNode(t, "a", true, options...)
 	poll.Until(t, "a leads", a.Leads)
 	Commit(t, a, InitCommand("a"), StartedCommand("a"))
 	return a

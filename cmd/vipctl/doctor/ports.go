@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/platform"
 )
 
-// checkPorts reports the ports that the daemon could not bind when it becomes a member or starts.
+// checkPorts reports the ports that the daemon would be unable to bind when it becomes a member or starts.
 func (h Host) checkPorts(context.Context) (found []Finding) {
 	if !h.File.Listen.IsValid() || h.mayHaveBoundPorts() {
 		return nil
