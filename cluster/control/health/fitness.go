@@ -55,9 +55,12 @@ func (r Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 		if problem := r.GroupProblems[name]; problem != "" {
 			h.Ineligible[name] = problem
 		}
-		switch blackhole, found := r.Blackholed[name]; {
+		blackhole, found := r.Blackholed[name]
+		// The group may have been assigned to a node that cannot learn of it, and only gets it if this one yields.
+		isHandingOver := blackhole.For > 0 && r.Holds[name] != 0
+		switch {
 		case !found:
-		case !blackhole.Everywhere && blackhole.Generation == view.Assignments[name].Generation:
+		case !blackhole.Everywhere && (blackhole.Generation == view.Assignments[name].Generation || isHandingOver):
 			h.Refused[name] = blackhole.Why
 		default:
 			h.Damped[name] = blackhole.Why

@@ -139,7 +139,9 @@ func (s *situation) compareDowntime(at *Host, group string, since time.Time, act
 		var total time.Duration
 		unknown := false
 		for _, e := range recorded {
-			if end := e.ServedSince(); end.After(outage.from) && end.Add(-e.Duration).Before(outage.to) {
+			// An unknown downtime has no start. It includes an outage that a holder ended for a moment just before.
+			length := cmp.Or(e.Duration, state.LAN.Renew)
+			if end := e.ServedSince(); end.After(outage.from) && end.Add(-length).Before(outage.to) {
 				total += e.Duration
 				unknown = unknown || e.Duration == 0
 			}

@@ -113,3 +113,19 @@ func TestStandbyWithFailedDiskReplacesFailingHolder(t *testing.T) {
 		w.stays("g1", standby, 5*time.Second)
 	})
 }
+
+// The same holds if the holder's switch port drops the address, although the leader reassigns the group at once.
+func TestStandbyWithFailedDiskReplacesUnreachableHolder(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		enableProbes(w)
+		holder := w.awaitLeader(w.Host("c"))
+		standby := w.Hosts(holder, w.Host("c"))[0]
+		w.Move("g1", holder)
+		w.Sleep(2 * time.Second)
+
+		standby.FullDisk(true)
+		w.FilterVIPs(holder)
+		w.awaitHolder("g1", standby, 2*portFailoverTime)
+		w.stays("g1", standby, 10*time.Second)
+	})
+}
