@@ -103,9 +103,9 @@ func (s raftStream) AddressOf(node string, member *state.Node) string {
 // openRaft creates the Raft node, which uses the connections of the mux.
 func (c *Core) openRaft() (err error) {
 	stream := trust.RaftStream{
-		Listener:        c.mux.Listener(trust.RaftProtocol),
-		Credentials:     c.Keyring.Credentials,
-		InConfiguration: c.mayLead,
+		Listener:    c.mux.Listener(trust.RaftProtocol),
+		Credentials: c.Keyring.Credentials,
+		MayLead:     c.mayLead,
 	}
 	c.verifier = signing.NewVerifier(signing.VerifierOptions{
 		Self:       c.Self,

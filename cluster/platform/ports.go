@@ -51,7 +51,7 @@ func (e *PortError) Remedy() string {
 	return "correct `listen` in the node file and restart vipd"
 }
 
-// CheckPorts returns an error for each of a node's ports on which it could not listen now. It binds them for a moment.
+// CheckPorts binds each of a node's ports for a moment, and returns an error for each one that cannot be bound.
 func CheckPorts(network Network, ip netip.Addr, gossipPort, clusterPort int) (problems []*PortError) {
 	gossip := netip.AddrPortFrom(ip, uint16(gossipPort))
 	for _, port := range []*PortError{

@@ -12,8 +12,7 @@ import (
 // Page returns a manual page for root and all its subcommands, in the man macros of groff_man(7).
 func Page(root *cobra.Command, section int, version string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, ".TH %s %d \"\" \"vipd %s\" \"vipd\"\n", strings.ToUpper(root.Name()), section, escape(version))
-	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n", root.Name(), escape(root.Short))
+	header(&b, root.Name(), root.Short, section, version)
 	b.WriteString(".SH SYNOPSIS\n")
 	synopsis(&b, root)
 	b.WriteString(".SH DESCRIPTION\n")
@@ -28,11 +27,10 @@ func Page(root *cobra.Command, section int, version string) string {
 	return b.String()
 }
 
-// Format returns a page of section 5 for a file format, which an annotated example documents.
+// Format returns the manual page of a file format, in section 5. example is a file whose comments explain every key.
 func Format(name, summary, description, example, version string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, ".TH %s 5 \"\" \"vipd %s\" \"vipd\"\n", escape(strings.ToUpper(name)), escape(version))
-	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n", escape(name), escape(summary))
+	header(&b, name, summary, 5, version)
 	b.WriteString(".SH DESCRIPTION\n")
 	text(&b, description)
 	b.WriteString(".SH KEYS\n.nf\n")
@@ -41,6 +39,12 @@ func Format(name, summary, description, example, version string) string {
 	}
 	b.WriteString(".fi\n")
 	return b.String()
+}
+
+// header writes the title line and the NAME section.
+func header(b *strings.Builder, name, summary string, section int, version string) {
+	fmt.Fprintf(b, ".TH %s %d \"\" \"vipd %s\" \"vipd\"\n", escape(strings.ToUpper(name)), section, escape(version))
+	fmt.Fprintf(b, ".SH NAME\n%s \\- %s\n", escape(name), escape(summary))
 }
 
 // command writes the sections for c and its descendants.

@@ -67,7 +67,8 @@ const pacemakerResources = `<resources>
 </resources>
 `
 
-// pacemakerCheck moves the group at the first failure, instead of restarting the resource in place.
+// pacemakerCheck is the resource that monitors the echo server. With a migration-threshold of 1, Pacemaker moves the group at
+// the first failure instead of restarting the resource in place.
 const pacemakerCheck = `    <primitive id="echo" class="ocf" provider="lab" type="echo">
       <meta_attributes id="echo-meta">
         <nvpair id="echo-threshold" name="migration-threshold" value="1"/>

@@ -111,8 +111,8 @@ func hostAddress(host int) string { return fmt.Sprintf("10.9.0.%d", host) }
 // clientAddress is the address that the lab assigns to its client.
 var clientAddress = hostAddress(254)
 
-// vrrpPriority returns the priority of one of the three hosts. The first backup's is high, because VRRP adds a delay that
-// grows as the priority falls (RFC 9568, section 6.1). The second backup's is lower, so that the two do not race.
+// vrrpPriority returns the priority of one of the three hosts. A backup with a lower priority waits longer before it takes
+// over (RFC 9568, section 6.1). Host 2 therefore has a high one, and host 3 a low one so that the two do not take over at once.
 func vrrpPriority(host int) int { return [...]int{1: 254, 2: 253, 3: 200}[host] }
 
 // manyAddresses returns the watched VIP and further addresses, count in total, each with its prefix length.

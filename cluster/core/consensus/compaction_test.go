@@ -59,22 +59,28 @@ func TestLargeCommandsLeaveTheDirectorySmall(t *testing.T) {
 	})
 }
 
+// caughtUpFromSnapshot returns a leader, and a follower that has received its snapshot and a command after it.
+func caughtUpFromSnapshot(t *testing.T) (a, b *peer) {
+	t.Helper()
+	a, b, _ = threeVoters(t)
+	b.awaitView(a)
+	b.stop()
+	for i := range 60 {
+		a.propose(joinCommand(fmt.Sprint("n", i)))
+	}
+	check(t, a.compact())
+	b.start(false)
+	a.propose(joinCommand("after"))
+	b.awaitView(a)
+	return a, b
+}
+
 // The response to the first append after a snapshot is lost, so the leader sends that append again.
 func TestAppendAfterASnapshotCanBeRepeated(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, _ := threeVoters(t)
-		b.awaitView(a)
-		b.stop()
-		for i := range 60 {
-			a.propose(joinCommand(fmt.Sprint("n", i)))
-		}
-		check(t, a.compact())
+		a, b := caughtUpFromSnapshot(t)
 		snapshots, err := a.options.Snapshots.List()
 		check(t, err)
-		b.start(false)
-		a.propose(joinCommand("after"))
-		b.awaitView(a)
-
 		var next raft.Log
 		check(t, a.log.GetLog(snapshots[0].Index+1, &next))
 		request := &raft.AppendEntriesRequest{
@@ -93,16 +99,7 @@ func TestAppendAfterASnapshotCanBeRepeated(t *testing.T) {
 // A node that caught up from a snapshot has a gap in its log, and must still be able to restart.
 func TestRestartAfterASnapshotFromAPeer(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, _ := threeVoters(t)
-		b.awaitView(a)
-		b.stop()
-		for i := range 60 {
-			a.propose(joinCommand(fmt.Sprint("n", i)))
-		}
-		check(t, a.compact())
-		b.start(false)
-		a.propose(joinCommand("after"))
-		b.awaitView(a)
+		a, b := caughtUpFromSnapshot(t)
 		a.propose(joinCommand("more"))
 		b.awaitView(a)
 		for range 2 {

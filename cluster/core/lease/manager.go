@@ -695,8 +695,8 @@ func (m *Manager) stepVoter(event promise.VoterEvent) {
 	}
 }
 
-// saveVoter saves the voter's state. If that would exceed the budget, it erases the state and leaves the saving to a later
-// step. It returns false if the voter has ended because neither was possible.
+// saveVoter saves the voter's state. If the state file has no budget left, saveVoter erases the file, and a later step
+// saves the state. It returns false if an error of the file has ended the voter.
 func (m *Manager) saveVoter() bool {
 	if m.stateFile.hasBudget() {
 		return m.checkSaved(m.stateFile.save(m.voter.State()))

@@ -9,9 +9,8 @@ import (
 type RaftStream struct {
 	net.Listener // from Mux.Listener(RaftProtocol)
 	Credentials  *Credentials
-	// InConfiguration reports whether a node is in Raft's latest configuration. If it is set, a witness that is not
-	// in the configuration cannot send Raft messages.
-	InConfiguration func(node string) bool
+	// MayLead, if set, reports whether this node accepts Raft messages from a witness.
+	MayLead func(node string) bool
 }
 
 // Dial implements consensus.Stream.
@@ -34,7 +33,7 @@ func (s RaftStream) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	if peer, ok := conn.(*Conn); ok && peer.peer.witness {
-		return witnessConn{Conn: peer, inConfiguration: s.InConfiguration}, nil
+		return witnessConn{Conn: peer, mayLead: s.MayLead}, nil
 	}
 	return conn, nil
 }
@@ -43,7 +42,7 @@ func (s RaftStream) Accept() (net.Conn, error) {
 // have connected before it was removed.
 type witnessConn struct {
 	*Conn
-	inConfiguration func(node string) bool
+	mayLead func(node string) bool
 }
 
 func (c witnessConn) Read(b []byte) (int, error) {
@@ -51,7 +50,7 @@ func (c witnessConn) Read(b []byte) (int, error) {
 	if n == 0 {
 		return 0, err
 	}
-	removed := c.inConfiguration != nil && !c.inConfiguration(c.Peer())
+	removed := c.mayLead != nil && !c.mayLead(c.Peer())
 	if removed || c.revoked() {
 		return 0, ErrRevoked
 	}

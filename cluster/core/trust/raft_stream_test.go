@@ -18,7 +18,7 @@ func TestRemovedWitnessCannotSendRaftMessages(t *testing.T) {
 			if removal == "revoked" {
 				host.SetRevocationCheck(func(string, uint64) bool { return removed.Load() })
 			} else {
-				stream.InConfiguration = func(string) bool { return !removed.Load() }
+				stream.MayLead = func(string) bool { return !removed.Load() }
 			}
 
 			witness := witnessCredentials(t, "c1", "w", secret, 1)

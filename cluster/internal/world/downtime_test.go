@@ -139,7 +139,8 @@ func (s *situation) compareDowntime(at *Host, group string, since time.Time, act
 		var total time.Duration
 		unknown := false
 		for _, e := range recorded {
-			// An unknown downtime has no start. It includes an outage that a holder ended for a moment just before.
+			// An event with an unknown downtime has only an end. It also counts for an outage that ended up to one renewal
+			// interval earlier, because another host may have served the group briefly in between.
 			length := cmp.Or(e.Duration, state.LAN.Renew)
 			if end := e.ServedSince(); end.After(outage.from) && end.Add(-length).Before(outage.to) {
 				total += e.Duration
