@@ -2,6 +2,8 @@ package vrrp
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -54,6 +56,16 @@ func TestGroupMovesDuringMasterDownInterval(t *testing.T) {
 func (s *scenario) move() {
 	s.Helper()
 	from := s.holder()
-	_, err := api.Call(s.Wait(), from.Client, api.MoveRequest{Group: "web", Node: s.Except(from)[0].Name})
+	to := s.Except(from)[0]
+	// A daemon that has just started refuses the move until it has received the target's health report.
+	s.Await(from.Name+" knows that "+to.Name+" is eligible", func(ctx context.Context) error {
+		status, err := from.Status(ctx)
+		isTarget := func(c api.Candidate) bool { return c.Node == to.Name && c.Eligible }
+		if err == nil && (len(status.Groups) == 0 || !slices.ContainsFunc(status.Groups[0].Nodes, isTarget)) {
+			return fmt.Errorf("the groups are %+v", status.Groups)
+		}
+		return err
+	})
+	_, err := api.Call(s.Wait(), from.Client, api.MoveRequest{Group: "web", Node: to.Name})
 	s.Must(err)
 }
