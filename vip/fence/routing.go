@@ -80,12 +80,15 @@ func (r *Routing) Pass(pass, limit time.Duration) error {
 
 // Remove removes the table, so that BGP and BFD pass without a limit.
 func (r *Routing) Remove() error {
-	r.renewer.close()
+	// A transaction waits for the nftables lock, and closing a socket waits for an RCU grace period. Either can outlast
+	// the pass timer, which would end the sessions of a healthy host. A packet lifts the limit without waiting.
+	r.renewer.sendPackets([]timerUpdate{{set: r.timers, id: limitTimer}})
 	r.renewer.session = 0
 	err := withConn(func(c *nftables.Conn) error {
 		queueRemoval(c, r.timers.table)
 		return c.Flush()
 	})
+	r.renewer.close()
 	if err != nil {
 		return fmt.Errorf("remove the limit on BGP and BFD: %w", err)
 	}

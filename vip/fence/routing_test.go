@@ -10,8 +10,22 @@ import (
 
 	"vipd/e2e/poll"
 
+	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
+
+// leaves sends a datagram to a port of the peer, and reports whether the packet filter let it pass.
+func leaves(t *testing.T, port int) bool {
+	t.Helper()
+	conn, err := net.DialUDP("udp4", nil, &net.UDPAddr{IP: peerV4.AsSlice(), Port: port})
+	check(t, err)
+	defer conn.Close()
+	if _, err = conn.Write([]byte("x")); errors.Is(err, unix.EPERM) {
+		return false
+	}
+	check(t, err)
+	return true
+}
 
 // BGP and BFD pass while the lease is valid, and again once a dead daemon's addresses have expired. Other packets
 // always pass.
@@ -35,15 +49,11 @@ func TestRouting(t *testing.T) {
 	}
 	arrives := func(port int) bool {
 		t.Helper()
-		conn, err := net.DialUDP("udp4", nil, &net.UDPAddr{IP: peerV4.AsSlice(), Port: port})
-		check(t, err)
-		defer conn.Close()
-		if _, err = conn.Write([]byte("x")); errors.Is(err, unix.EPERM) { // the filter drops it
+		if !leaves(t, port) {
 			return false
 		}
-		check(t, err)
 		check(t, udp[port].SetReadDeadline(time.Now().Add(waitTimeout)))
-		_, _, err = udp[port].ReadFrom(make([]byte, 9))
+		_, _, err := udp[port].ReadFrom(make([]byte, 9))
 		check(t, err)
 		return true
 	}
@@ -97,5 +107,37 @@ func TestRouting(t *testing.T) {
 	check(t, r.Remove())
 	if got := nft(t, l.host, "list ruleset"); got != "" {
 		t.Errorf("Remove left:\n%s", got)
+	}
+}
+
+// A slowSocket runs a function when it is closed. It supports nothing else.
+type slowSocket struct {
+	netlink.Socket
+	whileClosing func()
+}
+
+func (s slowSocket) Close() error {
+	s.whileClosing()
+	return nil
+}
+
+// On an overloaded host, closing a socket can take longer than a lease. A host that hands its last routed group over must
+// keep its BGP sessions meanwhile, because it may be the next holder.
+func TestSlowRemovalKeepsRoutingSessions(t *testing.T) {
+	const lease = 300 * time.Millisecond
+	newLab(t)
+	r := NewRouting(slog.New(slog.DiscardHandler))
+	check(t, r.Pass(lease, time.Minute))
+	leaseEnd := after(lease)
+
+	r.renewer.writer.close()
+	keptSessions := false
+	r.renewer.writer.conn = netlink.NewConn(slowSocket{whileClosing: func() {
+		until(leaseEnd + int64(50*time.Millisecond))()
+		keptSessions = leaves(t, 3784)
+	}}, 0)
+	check(t, r.Remove())
+	if !keptSessions {
+		t.Error("BFD packets were dropped while the limit was being removed")
 	}
 }
