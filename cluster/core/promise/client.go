@@ -135,11 +135,20 @@ func (c *Client) Step(now Instant, event ClientEvent) []ClientAction {
 
 // Deadline returns when the next [Tick] is due.
 func (c *Client) Deadline() Instant {
-	if c.deadline != 0 {
+	switch {
+	case c.deadline == 0:
+		return c.nextRenewal()
+	case c.deadline.Before(c.LeaseExpiry()):
+		return min(c.nextRenewal(), c.deadline.Add(-c.headStart()))
+	default:
 		return min(c.nextRenewal(), c.deadline)
 	}
-	return c.nextRenewal()
 }
+
+// headStart returns how early the client gives up an address whose grants expire before the lease. The fence has one
+// deadline and closes an eighth of a lease before it, so such an address would otherwise interrupt all others. The limit
+// of one renewal applies to the long lease of a restart-hold.
+func (c *Client) headStart() time.Duration { return min(c.timing.Lease/6, c.timing.Renew) }
 
 // LeaseExpiry returns until when a quorum of the voters keeps this client's sessions. It returns 0 if none does.
 func (c *Client) LeaseExpiry() Instant { return c.quorumExpiry(^voterSet(0)) }
@@ -550,9 +559,7 @@ func (c *Client) updateHeld(now Instant) []ClientAction {
 	var revocations, acquisitions []ClientAction
 	var deadline Instant
 	expiries := map[voterSet]Instant{}
-	// The fence has one deadline. An address whose grants are about to expire is given up a little early, so that it
-	// does not shut the fence for the others.
-	horizon := max(now, min(now.Add(c.timing.Renew/2), c.LeaseExpiry()-1))
+	horizon := max(now, min(now.Add(c.headStart()), c.LeaseExpiry()-1))
 	c.removing = false
 	for _, a := range c.addressesInPlay() {
 		expiry, ok := expiries[a.granted]

@@ -210,3 +210,38 @@ func TestRenewalFollowsTheGrantsThatExpireFirst(t *testing.T) {
 		}
 	}
 }
+
+// A new voter has granted one of two addresses to a rival, so the holder cannot renew that one. The fence has a single
+// deadline and closes an eighth before it, and the other address must not suffer from that.
+func TestExpiringAddressLeavesTheFenceOpen(t *testing.T) {
+	lan := Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: fast.Margin}
+	for _, timing := range []Timing{fast, lan, wan} {
+		former, now := started("n0")
+		added, _ := started("n1")
+		for _, v := range []*Voter{former, added} {
+			v.Step(now, Batch[VoterEvent]{TimingChanged{Timing: timing}, MaxLeaseStored{Lease: timing.Lease}})
+		}
+		holder, rival := NewClient(7, 0, timing), NewClient(8, 0, timing)
+		other := x1.Next()
+		exchange(now, holder, former, VotersCommitted{1, []string{"n0"}})
+		exchange(now, holder, former, Want{Address: x1, Generation: 1, Retain: true})
+		exchange(now, holder, former, Want{Address: other, Generation: 1})
+		former.Step(now, LogConfigured{2})
+		added.Step(now, LogConfigured{2})
+		exchange(now, rival, added, VotersCommitted{2, []string{"n0", "n1"}}, former)
+		exchange(now, rival, added, Want{Address: x1, Generation: 2, Rank: Chosen}, former)
+		exchange(now, holder, former, VotersCommitted{2, []string{"n0", "n1"}}, added)
+
+		fenceClosesAt := now.Add(timing.Lease * 7 / 8)
+		for now = holder.Deadline(); now.Before(fenceClosesAt); now = holder.Deadline() {
+			exchange(now, rival, added, Tick{}, former)
+			exchange(now, holder, former, Tick{}, added)
+		}
+		if holder.addresses[x1].held {
+			t.Errorf("lease %v: the expiring address is still held when the fence closes", timing.Lease)
+		}
+		if !holder.addresses[other].held {
+			t.Errorf("lease %v: the other address was given up too", timing.Lease)
+		}
+	}
+}
