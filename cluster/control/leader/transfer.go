@@ -71,7 +71,8 @@ func (t *Transfer) StepDown(ctx context.Context, progress func(string)) error {
 }
 
 // TransferToAny offers leadership to the other voters until one accepts, starting with the one that renewed last. A
-// witness comes after every host that has a lease. It returns false if there is no voter to offer it to.
+// witness comes after every host that has a lease, and a voter that renews without getting one comes last. It returns false
+// if there is no voter to offer it to.
 func (t *Transfer) TransferToAny(ctx context.Context) bool {
 	cluster := t.Health.Cluster()
 	view := cluster.State
@@ -79,10 +80,15 @@ func (t *Transfer) TransferToAny(ctx context.Context) bool {
 		return name == cluster.Self || cluster.Report(name).Stopping
 	})
 	staleness := func(voter string) time.Duration {
-		if view.Nodes[voter].IsWitness() {
-			return t.SinceLastRenewal(voter) + view.Profile.Lease
+		since := t.SinceLastRenewal(voter)
+		switch {
+		case cluster.Report(voter).NoLease:
+			return since + 2*view.Profile.Lease
+		case view.Nodes[voter].IsWitness():
+			return since + view.Profile.Lease
+		default:
+			return since
 		}
-		return t.SinceLastRenewal(voter)
 	}
 	slices.SortFunc(voters, func(a, b string) int { return cmp.Compare(staleness(a), staleness(b)) })
 	for _, voter := range voters {

@@ -126,3 +126,20 @@ func TestOnlyElectableVoterCampaignsAgain(t *testing.T) {
 		})
 	}
 }
+
+// A voter that receives nothing still renews its lease. Offering it the leadership would block all commits for seconds.
+func TestStoppingLeaderPassesOverADeafVoter(t *testing.T) {
+	for i := range 2 {
+		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+			leader := w.awaitLeader()
+			deaf := w.Hosts(leader)[i]
+			w.CutDirection(w.Hosts(deaf), []*Host{deaf})
+			w.Sleep(1500 * time.Millisecond)
+			start := time.Now()
+			leader.Stop()
+			if took := time.Since(start); took > time.Second {
+				w.Fail("%s took %v to stop", leader.Name, took)
+			}
+		})
+	}
+}
