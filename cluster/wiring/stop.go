@@ -109,12 +109,17 @@ const stopTimeout = 5 * time.Second
 // unit's TimeoutStopSec.
 const releaseTimeout = 10 * time.Second
 
-// stopForRestart stops a process whose addresses stay on the host. It only transfers leadership.
+// stopForRestart stops a process whose addresses stay on the host. It only transfers leadership, unless that takes so
+// long that the restart-hold is nearly over.
 func (m *Member) stopForRestart(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	stepDownCtx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	if err := m.Control.Transfer.StepDown(ctx, func(string) {}); err != nil {
+	if err := m.Control.Transfer.StepDown(stepDownCtx, func(string) {}); err != nil {
 		m.Log.Warn("stopping without a new leader", "error", err)
+	}
+	if !m.AddressesMayStay() {
+		m.stop(ctx)
+		return
 	}
 	m.Gate.KeepForRestart()
 }

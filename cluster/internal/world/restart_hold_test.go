@@ -62,6 +62,25 @@ func TestRestartHoldExtendsTheFence(t *testing.T) {
 	}
 }
 
+// A leader that stops under a restart-hold offers the leadership to a voter that has just become unreachable. The hold
+// runs out meanwhile, so the group has to be handed over after all.
+func TestRestartHoldEndsDuringTheStop(t *testing.T) {
+	for i := range 2 {
+		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+			leader := w.awaitLeader()
+			w.Move("g1", leader)
+			restartHold(w, leader, 2500*time.Millisecond)
+			deaf := w.Hosts(leader)[i]
+			w.CutDirection([]*Host{leader}, []*Host{deaf})
+			leader.Stop()
+			for range 15 {
+				w.HeldWithin(50 * time.Millisecond)
+				w.Sleep(100 * time.Millisecond)
+			}
+		})
+	}
+}
+
 // The documented upgrade of a standby must not delay a failover that follows it.
 func TestFailoverAfterRestartHoldOfAStandby(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
