@@ -70,22 +70,21 @@ func (w *World) isRolledBackVoterOfTwo(h *Host) bool {
 	return h.lostData && len(voters) == 2 && slices.Contains(voters, h.Name)
 }
 
-// newestLogWithoutLostEntries returns the host with the newest log, if even that lacks entries which rolledBack once had.
-// It returns nil otherwise, and while some daemon is not running.
+// newestLogWithoutLostEntries returns the host with the newest log, if no voter has the entries that rolledBack once had. A
+// learner may have them, but cannot be elected. It returns nil otherwise, and while some daemon is not running.
 func (w *World) newestLogWithoutLostEntries(rolledBack *Host) *Host {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	newest := rolledBack
 	for _, h := range w.hosts {
-		if h.memberStatus().member == nil {
+		status := h.memberStatus()
+		hasLostEntries := !rolledBack.faults.longestLog.IsNewer(status.logEnd)
+		if status.member == nil || (hasLostEntries && w.history.view.Votes(h.Name)) {
 			return nil
 		}
-		if h.memberStatus().logEnd.IsNewer(newest.memberStatus().logEnd) {
+		if status.logEnd.IsNewer(newest.memberStatus().logEnd) {
 			newest = h
 		}
-	}
-	if !rolledBack.faults.longestLog.IsNewer(newest.memberStatus().logEnd) {
-		return nil
 	}
 	return newest
 }

@@ -204,7 +204,7 @@ func (o *operator) finish() {
 }
 
 // recoverFromLostEntries runs `vipctl recover` in the one case in which a single rollback needs it: one of two voters has
-// lost entries that no other disk has, and there is no leader. See storage/README.md.
+// lost entries that the other lacks, and there is no leader. See storage/README.md.
 func (o *operator) recoverFromLostEntries() {
 	w := o.world
 	for _, h := range w.hosts {
@@ -212,7 +212,7 @@ func (o *operator) recoverFromLostEntries() {
 			continue
 		}
 		var newest *Host
-		w.Within(settleTimeout, "there is a leader, or "+h.Name+" waits for entries that no disk has", func() bool {
+		w.Within(settleTimeout, "there is a leader, or "+h.Name+" waits for entries that no voter has", func() bool {
 			if w.Leader() != nil {
 				return true
 			}
@@ -226,6 +226,7 @@ func (o *operator) recoverFromLostEntries() {
 		}
 		mustCall(newest, api.RecoverRequest{Yes: true, DownFor: time.Minute})
 		o.hasRemovedANode.Store(true)
+		o.removed[newest] = false // An earlier removal of it may have been refused.
 		for _, dropped := range w.Hosts(newest) {
 			o.removed[dropped] = true
 		}

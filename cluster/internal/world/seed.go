@@ -61,8 +61,11 @@ func searchSeeds(fixed []uint64) iter.Seq[uint64] {
 			if seed == 0 {
 				seed = uint64(began.UnixMicro()) // Searches that start at different times share no seed.
 			}
-			for time.Since(began) < *searchTime && yield(seed) {
-				seed++
+			for ; time.Since(began) < *searchTime; seed++ {
+				fmt.Println("seed", seed) // A panic in a daemon ends the process before any failure is reported.
+				if !yield(seed) {
+					return
+				}
 			}
 		case *seedFlag != 0:
 			yield(*seedFlag)

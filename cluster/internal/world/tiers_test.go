@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/core"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
@@ -38,8 +39,8 @@ func TestAdversaryWithRandomFaults(t *testing.T) {
 				w.repairNetwork()
 				end()
 				w.Sleep(settleTimeout)
-				if w.Leader() == nil {
-					// An adversary may shrink the voters to a node that is then lost. That is only an outage.
+				if leader := w.Leader(); leader == nil || warns(leader, condition.NoQuorum, "has not finished joining") {
+					// An adversary may shrink the voters to a node that is then lost or removed. That is only an outage.
 					t.Log("no leader remains, so it is not checked that commands have survived")
 					return
 				}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -95,11 +96,14 @@ func run(t *testing.T, s Setup, scenario func(*World)) *World {
 	})
 }
 
-// attempt calls do, and returns normally if do ends the scenario with [World.Fail].
+// attempt calls do, and returns normally if do ends the scenario with [World.Fail]. Any other panic becomes a failure,
+// so that the journal and the seed are printed.
 func (w *World) attempt(do func()) {
 	defer func() {
 		if r := recover(); r != nil && r != (failed{}) {
-			panic(r)
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.fail("panic: %v\n%s", r, debug.Stack())
 		}
 	}()
 	do()
