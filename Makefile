@@ -156,7 +156,7 @@ fuzz: ## run every fuzz target for FUZZTIME (30s) each
 	@.ci/setup build
 	.ci/fuzz $(FUZZTIME)
 
-bench: ## measure vipd beside keepalived and write docs/benchmarks.md (needs root; under 10 minutes)
+bench: ## measure vipd beside keepalived and write docs/benchmarks.md (needs root; about 12 minutes)
 	@[ "$$(id -u)" = 0 ] || { echo "make bench creates network namespaces: run it as root" >&2; exit 1; }
 	@.ci/setup bench
 	@$(MAKE) --no-print-directory build

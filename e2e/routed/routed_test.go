@@ -48,10 +48,10 @@ func (f *fabric) run(h *lab.Host, words string) string {
 	return string(out)
 }
 
-// start starts a daemon on a host.
+// start starts a daemon on a host. It gets real-time priority, because BFD takes a starved daemon for a dead one.
 func (f *fabric) start(h *lab.Host, name, path string, args ...string) {
 	f.Helper()
-	p, err := h.Start(lab.Spec{Name: name, Path: path, Args: args})
+	p, err := h.Start(lab.Spec{Name: name, Path: "chrt", Args: append([]string{"--rr", "1", path}, args...)})
 	f.Must(err)
 	f.daemons[h.Name] = append(f.daemons[h.Name], p)
 	f.Cleanup(func() {
