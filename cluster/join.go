@@ -165,13 +165,18 @@ func (n *Node) catchUpOnSecret(
 
 // obtainSecret returns a token that contains the cluster secret or, on a witness, the witness's keys.
 func (n *Node) obtainSecret(ctx context.Context, token trust.Token, progress api.Progress) (trust.Token, error) {
-	if token.Ticket != nil {
-		return n.redeem(ctx, token, progress)
-	}
 	var err error
-	if n.options.Witness && !token.Secret.IsForWitness() {
+	if token.Ticket != nil {
+		if token, err = n.redeem(ctx, token, progress); err != nil {
+			return token, err
+		}
+	}
+	switch {
+	case n.options.Witness && !token.Secret.IsForWitness():
 		// The Raft index is unknown here. With 0, any removal of a witness with this name revokes the keys.
 		token.Secret, err = token.Secret.ForWitness(token.Cluster, n.options.Name, 0)
+	case !n.options.Witness && token.Secret.IsForWitness():
+		err = membership.ErrWitnessToken
 	}
 	return token, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"vipd/cluster/core"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
 	"vipd/cluster/wiring"
 	"vipd/storage"
 )
@@ -33,6 +34,11 @@ func (n *Node) resumeMember() error {
 		return fmt.Errorf("this data directory belongs to node %s, but the node file says %s: a node cannot be renamed; "+
 			"restore `node: %s`, and to change the name, run `vipctl leave` and join again",
 			id.Node, n.options.Name, id.Node)
+	}
+	// A secret that cannot be parsed is reported when the member is opened.
+	if secret, _ := trust.SecretFromBytes(id.Secret); secret.IsForWitness() && !n.options.Witness {
+		return errors.New("this data directory belongs to a witness: restore `witness: true` in the node file, " +
+			"and to make this node a host, run `vipctl leave` before you remove that line")
 	}
 	if id.Superseded != "" {
 		n.options.Logger.Error("waiting", "error", (&core.SupersededError{By: id.Superseded}).Error())

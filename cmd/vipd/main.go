@@ -121,7 +121,7 @@ Exit codes: 0 clean stop, 1 failure, 2 usage error, 3 too old for its cluster (i
 	set := cmd.Flags()
 	set.StringVar(&f.config, "config", nodefile.DefaultPath, "the path of the node file")
 	set.BoolVar(&f.witness, "witness", false,
-		"only vote, and hold no addresses; a witness needs no privileges, but must be trusted like a host")
+		"only vote, and hold no addresses; a witness needs no privileges")
 	set.StringVar(&f.advertise, "advertise", "",
 		"the `HOST[:PORT]` at which other nodes reach this one, if it is behind NAT")
 	set.StringVar(&f.dataDir, "data", "",

@@ -28,6 +28,11 @@ const (
 
 var errTooManyTokens = errors.New("too many tokens were refused for this address; wait a few seconds")
 
+// ErrWitnessToken is returned when a daemon that is not a witness presents the token of a witness. That daemon would have the
+// privileges of a host, but could not verify the specification.
+var ErrWitnessToken = errors.New("this token admits only a witness: set `witness: true` in the node file and restart vipd, " +
+	"or get a token for a host with `vipctl token`")
+
 // TokenServer exchanges join tokens for the cluster secret. Its clients are not authenticated.
 type TokenServer struct {
 	log        *slog.Logger
@@ -92,7 +97,9 @@ func (s *TokenServer) redeem(ctx context.Context, request TokenRequest, source s
 	}
 	s.failures.Refund(source, time.Now())
 	use := &state.UseToken{Hash: hash, Attempt: request.attemptID(), Node: request.Node}
-	request.Witness = request.Witness || witnessOnly
+	if witnessOnly && !request.Witness {
+		return trust.Secret{}, ErrWitnessToken
+	}
 	if err := s.checkAdmissible(request); err != nil {
 		return trust.Secret{}, err
 	}

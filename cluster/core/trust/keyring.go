@@ -176,10 +176,14 @@ func (k *Keyring) OutdatedNodes() []string {
 	return slices.Sorted(maps.Keys(k.outdatedNodes))
 }
 
-// Offer saves the next secret and accepts it from now on. index is the Raft index of a state that offers it.
+// Offer saves the next secret and accepts it from now on. index is the Raft index of a state that offers it. On a host,
+// Offer returns [ErrWitnessKeys] for the keys of a witness, which a deceived leader may send.
 func (k *Keyring) Offer(next Secret, index uint64) error {
 	k.updateMu.Lock()
 	defer k.updateMu.Unlock()
+	if next.IsForWitness() && !k.IsWitness() {
+		return ErrWitnessKeys
+	}
 	held := k.Fingerprints()
 	fingerprint := next.Fingerprint()
 	if fingerprint == held.Current || fingerprint == held.Next {

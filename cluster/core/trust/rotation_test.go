@@ -1,11 +1,14 @@
 package trust
 
 import (
+	"errors"
+	"log/slog"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"vipd/cluster/core/state"
+	"vipd/storage"
 )
 
 func TestFollow(t *testing.T) {
@@ -43,4 +46,29 @@ func TestFollow(t *testing.T) {
 			t.Errorf("%s (-want +got)\n%s", tt.name, diff)
 		}
 	}
+}
+
+// A witness can make the leader take a host for a witness, and relay the call that carries the next keys to that host. The
+// host would then accept signatures that anyone can make.
+func TestHostRejectsTheKeysOfAWitness(t *testing.T) {
+	dir, err := storage.Open(t.TempDir())
+	check(t, err)
+	defer dir.Close()
+	id := storage.Identity{Node: "b", ClusterID: "cluster", Secret: NewSecret().Bytes()}
+	check(t, dir.SaveIdentity(id))
+	keyring, err := NewKeyring(KeyringOptions{
+		Node: id.Node, Identity: id, Dir: dir, Log: slog.New(slog.DiscardHandler), Dial: dial,
+		SetGossipKeys: func([]byte, ...[]byte) error { return nil },
+	})
+	check(t, err)
+	next := NewSecret()
+	keys, err := next.ForWitness(id.ClusterID, id.Node, 1)
+	check(t, err)
+
+	if err := keyring.Offer(keys, 1); !errors.Is(err, ErrWitnessKeys) {
+		t.Errorf("got error %v, want %v", err, ErrWitnessKeys)
+	}
+	diff(t, "accepted secrets", 1, len(keyring.All()))
+	check(t, keyring.Offer(next, 1))
+	diff(t, "accepted secrets after a genuine offer", 2, len(keyring.All()))
 }

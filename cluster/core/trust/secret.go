@@ -21,6 +21,9 @@ const secretSize = 32
 // ErrWitness is returned when a witness attempts an operation that is reserved for hosts.
 var ErrWitness = errors.New("a witness votes, but cannot command the cluster: run this on one of the cluster's hosts")
 
+// ErrWitnessKeys is returned when a host is given the keys of a witness, with which it could not verify a specification.
+var ErrWitnessKeys = errors.New("a host cannot use the keys of a witness")
+
 // Secret is the cluster secret, or the keys that a witness has in its place. Only Bytes reveals it; formatting, logging
 // and marshaling do not.
 type Secret struct {
@@ -165,8 +168,11 @@ func (s Secret) authorityKey() ed25519.PrivateKey {
 }
 
 // derive returns the key for one purpose, by HKDF-SHA256 (RFC 5869). The secret is uniformly random, so no salt is
-// needed.
+// needed. derive panics if s holds the keys of a witness, because anyone could compute the result.
 func (s Secret) derive(purpose string) []byte {
+	if s.IsForWitness() {
+		panic("the keys of a witness do not include the cluster secret")
+	}
 	key, err := hkdf.Key(sha256.New, s.key[:], nil, purpose, secretSize)
 	if err != nil {
 		panic(err) // Key fails only if more than 255 hashes of output are requested.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -86,5 +87,20 @@ func TestWitnessGetsNewKeys(t *testing.T) {
 		}
 		other.PowerOff()
 		w.stays("g1", holder, 5*time.Second)
+	})
+}
+
+// The keys of a witness verify no specification, so a daemon that can configure its host must never run with them.
+func TestHostCannotJoinWithTheTokenOfAWitness(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1, Witness: true}, func(w *World) {
+		member, host, witness := w.Host("a"), w.Host("b"), w.Host("d")
+		mustCall(host, api.LeaveRequest{})
+		mustCall(witness, api.LeaveRequest{})
+		token := mustCall(member, api.TokenRequest{Witness: true}).Token
+		_, err := callWithin(joinTimeout, host, api.JoinRequest{Token: token})
+		if err == nil || !strings.Contains(err.Error(), "witness: true") {
+			w.Fail("got error %v, want a refusal with the remedy", err)
+		}
+		w.joinWith(witness, token) // The refusal has not used the token up.
 	})
 }
