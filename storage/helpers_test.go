@@ -38,6 +38,7 @@ func diff(t testing.TB, what string, want, got any) {
 // smallDisk mounts a tmpfs of the given size, such as "4m", and returns its path.
 func smallDisk(t *testing.T, size string) string {
 	t.Helper()
+	need.Root(t)
 	dir := t.TempDir()
 	need.OK(t, unix.Mount("vipd-test", dir, "tmpfs", 0, "mode=0700,size="+size))
 	t.Cleanup(func() {
