@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 )
 
 // CallClient makes RPCs to other nodes, as JSON over HTTP over TLS.
@@ -49,7 +50,9 @@ func newCallClient(dial func(ctx context.Context, address string) (*Conn, error)
 		MaxResponseHeaderBytes: maxHeaderBytes,
 		DisableCompression:     true,
 	}
-	return &CallClient{client: &http.Client{Transport: transport}}
+	// A witness could otherwise redirect a host to any URL, including those of its loopback interface.
+	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &CallClient{client: &http.Client{Transport: transport, CheckRedirect: noRedirects}}
 }
 
 // Close closes idle connections.
@@ -64,8 +67,8 @@ func (c *CallClient) Call(ctx context.Context, address, method string, in, out a
 	if err != nil {
 		return fmt.Errorf("encode call %s: %w", method, err)
 	}
-	url := "https://" + address + "/" + method
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
+	target := url.URL{Scheme: "https", Host: address, Path: method} // This keeps a forged address from naming a method.
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target.String(), bytes.NewReader(body))
 	if err != nil {
 		return fmt.Errorf("call %s on %s: %w", method, address, err)
 	}
