@@ -64,6 +64,7 @@ func TestParseErrors(t *testing.T) {
 		"from 10.0.0.1 priority 5":                        "add `table N`",
 		"from 10.0.0.1 table 100":                         "add `priority N`",
 		"from 10.0.0.1 to fd00::/64 table 100 priority 5": "mixes IPv4 and IPv6",
+		"from ::/0 from 10.0.0.1 table 100 priority 5":    "mixes IPv4 and IPv6",
 		"not from 10.0.0.1 table 100 priority 5":          "unknown rule option \"not\"",
 		"fwmark 1/3 table 100 priority 5":                 "\"1/3\" is not a number for fwmark",
 	} {

@@ -74,8 +74,9 @@ func (r *Rule) UnmarshalText(text []byte) error {
 
 // Validate returns an error, with a remedy, if the kernel would refuse the rule.
 func (r Rule) Validate() error {
+	isOtherFamily := func(p netip.Prefix) bool { return p.IsValid() && p.Addr().Is6() != r.IPv6 }
 	switch {
-	case r.From.IsValid() && r.To.IsValid() && r.From.Addr().Is6() != r.To.Addr().Is6():
+	case isOtherFamily(r.From) || isOtherFamily(r.To):
 		return errors.New("the rule mixes IPv4 and IPv6: use one address family")
 	case r.Table == 0:
 		return errors.New("the rule has no table: add `table N`")
