@@ -190,7 +190,7 @@ func (n *Node) joinListed(
 // applyFirstSpec applies the node file's specification if the cluster has none yet.
 func (n *Node) applyFirstSpec(ctx context.Context, m *wiring.Member) (waits string, err error) {
 	view := m.View()
-	// Unlike SpecIndex, the serial number cannot be forged.
+	// Unlike SpecIndex, the serial number cannot be forged. It can be withheld; see signing.Signer.SetGroups.
 	hasSpecification := view.Signature.Serial != 0 || view.Rejected != ""
 	if hasSpecification || m.Me(view) == nil {
 		return "", nil

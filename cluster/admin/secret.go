@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/rotation"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
 )
 
 // SecretStatus describes this node's secret and any rotation in progress.
@@ -27,6 +29,7 @@ func (h handler) SecretRotate(
 	if r.Abort {
 		return h.abortRotation(ctx)
 	}
+	held := h.Keyring.Fingerprints()
 	request := rotation.Request{Without: r.Without, By: api.By(ctx, h.Self.Node)}
 	started, err := proposer.CallLeader(ctx, h.Proposer, "rotate", request, h.Rotator.Begin)
 	if err != nil {
@@ -35,10 +38,30 @@ func (h handler) SecretRotate(
 	if started.Already {
 		progress("a rotation is already in progress; waiting for it")
 	}
-	return h.awaitRotation(ctx, started.From, progress, func(s *state.State) bool {
+	result, err := h.awaitRotation(ctx, started.From, progress, func(s *state.State) bool {
 		ended := s.Trust.Rotation == nil || s.Trust.Current != started.From
 		return s.Index >= started.Index && ended
 	})
+	if err != nil {
+		return api.SecretResult{}, err
+	}
+	return result, h.checkRetired(cmp.Or(held.Former, held.Current))
+}
+
+var errStillAccepted = errors.New("a rotation has ended, but this node still accepts the former secret; run the command again")
+
+// checkRetired returns errStillAccepted unless this node has discarded the secrets with the given fingerprints. The state
+// does not prove that, because a witness can forge a rotation.
+func (h handler) checkRetired(fingerprints ...string) error {
+	if err := h.Keyring.Follow(h.Replica.View()); err != nil {
+		return err
+	}
+	for _, fingerprint := range fingerprints {
+		if _, isAccepted := h.Keyring.Find(fingerprint); isAccepted {
+			return errStillAccepted
+		}
+	}
+	return nil
 }
 
 // Evict removes a node that may be compromised and rotates the secret. It returns when the node's keys are no longer
@@ -47,18 +70,15 @@ func (h handler) Evict(ctx context.Context, r api.EvictRequest, progress api.Pro
 	if err := h.Proposer.CatchUp(ctx); err != nil {
 		return api.EvictResult{}, err
 	}
-	before := h.Replica.View()
-	if err := h.checkEvictable(before, r.Node); err != nil {
+	if err := h.checkEvictable(h.Replica.View(), r.Node); err != nil {
 		return api.EvictResult{}, err
 	}
-	if err := h.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: r.Node, Evict: true}}); err != nil {
-		return api.EvictResult{}, err
+	held := h.Keyring.Fingerprints()
+	secret, err := h.evict(ctx, r.Node, held, progress)
+	if errors.Is(err, errStillAccepted) {
+		progress("the secret of that rotation is older than this command; rotating again")
+		secret, err = h.evict(ctx, r.Node, held, progress)
 	}
-	progress("removing " + r.Node + "; joins are refused until the secret has been rotated")
-	h.Waiter.ReportRestartHolds(r.Node, progress)
-	secret, err := h.awaitRotation(ctx, before.Trust.Current, progress, func(s *state.State) bool {
-		return s.Trust.Eviction == nil
-	})
 	if err != nil {
 		return api.EvictResult{}, fmt.Errorf("%s is not evicted yet: %w", r.Node, err)
 	}
@@ -69,6 +89,23 @@ func (h handler) Evict(ctx context.Context, r api.EvictRequest, progress api.Pro
 		Voters:  view.Voters.Names,
 		Secret:  secret,
 	}, nil
+}
+
+// evict commits an eviction, and waits until it has ended and none of the held secrets is accepted.
+func (h handler) evict(
+	ctx context.Context, node string, held trust.Fingerprints, progress api.Progress,
+) (api.SecretResult, error) {
+	from := h.Replica.View().Trust.Current
+	if err := h.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: node, Evict: true}}); err != nil {
+		return api.SecretResult{}, err
+	}
+	progress("removing " + node + "; joins are refused until the secret has been rotated")
+	h.Waiter.ReportRestartHolds(node, progress)
+	secret, err := h.awaitRotation(ctx, from, progress, func(s *state.State) bool { return s.Trust.Eviction == nil })
+	if err != nil {
+		return api.SecretResult{}, err
+	}
+	return secret, h.checkRetired(held.Current, held.Next, held.Former)
 }
 
 // checkEvictable accepts a member, and a former member, which still has the secret. It rejects other names, because

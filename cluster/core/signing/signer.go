@@ -24,14 +24,21 @@ type Signer struct {
 }
 
 // SetGroups signs and commits a specification. It also replaces one that this host has rejected.
+//
+// A specification that is meant only for a cluster without one, by a Revision of 0, gets the lowest serial number. A witness
+// that hides the cluster's specification from a new host could otherwise have an old one signed as the newest.
 func (s *Signer) SetGroups(ctx context.Context, set state.SetGroups) error {
 	content := digestOf(state.SpecificationOf(set.Groups, set.Checks))
 	return s.commit(ctx, func(view *state.State) (state.Command, error) {
 		signed := set
-		signed.Sign = s.sign(view, content, successorOf(view))
-		if view.Rejected != "" {
+		signature := successorOf(view)
+		switch {
+		case view.Rejected != "":
 			signed.Revision = nil // The operator's revision is that of the kept specification.
+		case view.Signature.Serial == 0 && set.Revision != nil && *set.Revision == 0:
+			signature.Serial = 1
 		}
+		signed.Sign = s.sign(view, content, signature)
 		return state.Command{SetGroups: &signed}, nil
 	})
 }

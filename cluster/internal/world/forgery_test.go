@@ -185,6 +185,49 @@ func TestApplyReplacesAForgery(t *testing.T) {
 	})
 }
 
+// The witness plants a rotation to the secret that is in use, as the end of its own eviction. Its keys must not survive.
+func TestWitnessCannotFakeItsEviction(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		host, witness := w.Host("a"), w.Host("c")
+		keys, calls := w.witnessKeys(witness)
+		calls.Close()
+		madeUp := trust.NewSecret()
+		link, _ := trust.Succession(madeUp, trust.NewSecret())
+		f := w.compromise(witness)
+		f.install(func(forged *state.State) {
+			forged.Trust.Current = ""
+			forged.Trust.Rotation = &state.Rotation{Phase: state.PhaseUse, Next: keys.Fingerprint(), Key: madeUp.Public(), Link: link}
+			forged.Trust.Eviction = &state.Eviction{Nodes: []string{witness.Name}, Secret: keys.Fingerprint()}
+		})
+		witness.PowerOff()
+		w.Sleep(5 * time.Second)
+		if _, err := callWithin(time.Minute, host, api.EvictRequest{Node: witness.Name}); err != nil {
+			w.Fail("evict: %v", err)
+		}
+		for _, h := range w.Hosts(witness) {
+			if mustCall(h, api.SecretStatusRequest{}).Fingerprint == keys.Fingerprint() {
+				w.Fail("%s still uses the secret from which the witness has its keys", h.Name)
+			}
+		}
+	})
+}
+
+// A witness can hide the specification from a new host, which then signs the one in its node file. That must not replace a
+// later one.
+func TestFirstSpecificationCannotFollowAnother(t *testing.T) {
+	Play(t, Setup{Hosts: 3}, func(w *World) {
+		host := w.Host("a")
+		groups := groupsOf(Setup{Groups: 1})
+		mustCall(host, api.ApplyRequest{Groups: groups, Revision: new(uint64)})
+		w.mu.Lock()
+		member := host.memberStatus().member
+		w.mu.Unlock()
+		if serial := member.View().Signature.Serial; serial != 1 {
+			w.Fail("the first specification has the serial number %d, want the lowest", serial)
+		}
+	})
+}
+
 // A host that has only ever had the next secret verifies a specification from before the rotation.
 func TestHostJoinsAfterARotation(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
