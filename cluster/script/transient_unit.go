@@ -35,7 +35,8 @@ func (u *transientUnit) wrap(ctx context.Context, path string, line, env []strin
 		"systemd-run", "--quiet", "--wait", "--pipe", "--collect",
 		"--unit=" + u.name,
 		"--description=vipd script " + path,
-		"--property=KillMode=process", // a server that the script starts must outlive the script
+		"--property=KillMode=process",       // a server that the script starts must outlive the script
+		"--property=DefaultDependencies=no", // systemd would otherwise refuse to start the unit during a shutdown
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		// The daemon enforces the deadline. This limit applies only if the daemon dies first.

@@ -43,6 +43,15 @@ func TestScriptsAsRoot(t *testing.T) {
 	h.input("install /dev/stdin /etc/vipd/scripts/up", "#!/bin/sh\necho no disk >&2; exit 3\n")
 	h.run("vipctl drain --force host1 && vipctl undrain host1 && until vipctl status | grep 'no disk'; do sleep .1; done")
 
+	// A release script runs at a reboot too, although systemd refuses to start ordinary units then.
+	h.input("install /dev/stdin /etc/vipd/scripts/down", "#!/bin/sh\ntouch /root/released\n")
+	h.input("vipctl apply --force -f -", `groups:
+- {name: web, interface: eth0, addresses: [192.168.1.100/24], release: {path: /etc/vipd/scripts/down}}
+`)
+	h.run("systemctl enable vipd && vipctl status --wait && rm -f /root/released")
+	h.reboot()
+	h.run("ls /root/released && vipctl status --wait")
+
 	// A prepare script and its child are killed when the node loses the group.
 	h.input("install /dev/stdin /etc/vipd/scripts/stuck", stuck)
 	h.run("vipctl drain --force host1")
