@@ -47,6 +47,15 @@ type RestartHold struct {
 // SaveHold saves what a restart-hold leaves to the next start.
 func (d *Dir) SaveHold(h RestartHold) error { return d.save("hold", h) }
 
+// CheckHold returns the error that SaveHold would return now, for example on a full disk. It leaves no file behind.
+func (d *Dir) CheckHold() error {
+	if err := d.SaveHold(RestartHold{}); err != nil {
+		return err
+	}
+	_, _, err := d.TakeHold()
+	return err
+}
+
 // TakeHold returns what SaveHold saved, and whether there was anything. It deletes the file first, even if it is
 // damaged, so that a hold is never adopted twice.
 func (d *Dir) TakeHold() (RestartHold, bool, error) {

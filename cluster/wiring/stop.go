@@ -109,9 +109,14 @@ const stopTimeout = 5 * time.Second
 // unit's TimeoutStopSec.
 const releaseTimeout = 10 * time.Second
 
-// stopForRestart stops a process whose addresses stay on the host. It only transfers leadership, unless that takes so
-// long that the restart-hold is nearly over.
+// stopForRestart stops a process whose addresses stay on the host. It only transfers leadership. It hands the groups
+// over after all if the disk is full, or if the restart-hold is nearly over by then.
 func (m *Member) stopForRestart(ctx context.Context) {
+	if err := m.options.Dir.CheckHold(); err != nil {
+		m.Log.Warn("cannot keep the addresses for the restart; handing them over", "error", err)
+		m.stop(ctx)
+		return
+	}
 	stepDownCtx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	if err := m.Control.Transfer.StepDown(stepDownCtx, func(string) {}); err != nil {

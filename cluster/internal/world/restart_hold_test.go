@@ -81,6 +81,18 @@ func TestRestartHoldEndsDuringTheStop(t *testing.T) {
 	}
 }
 
+// A daemon that cannot leave its lease to the next process hands its group over, as it would without a restart-hold.
+func TestRestartHoldOnAFullDisk(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		holder := w.Host("a")
+		w.Move("g1", holder)
+		restartHold(w, holder, 20*time.Second)
+		holder.FullDisk(true)
+		holder.Stop()
+		w.awaitTakeover("g1", holder, plannedDowntime)
+	})
+}
+
 // The documented upgrade of a standby must not delay a failover that follows it.
 func TestFailoverAfterRestartHoldOfAStandby(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
