@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status"
@@ -134,7 +135,7 @@ func expectedGenerations(view *state.State, g *state.Group) (groups []state.Expe
 func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
 	command := state.Command{Drain: &state.Drain{Node: r.Node, On: r.On}}
 	if r.DryRun {
-		return api.None{}, h.refuseOutage(r.Node, status.Drain)
+		return api.None{}, h.checkMayStop(r.Node)
 	}
 	if !r.On {
 		return api.None{}, h.Proposer.Commit(ctx, command)
@@ -206,4 +207,17 @@ func (h handler) agreeOnPause(view *state.State) bool {
 		}
 	}
 	return true
+}
+
+// checkMayStop returns an error if stopping a node without draining it would cause an outage.
+func (h handler) checkMayStop(node string) error {
+	if err := h.refuseOutage(node, status.Drain); err != nil {
+		return err
+	}
+	view := h.Replica.View()
+	if groups := view.AssignedTo(node); view.Paused != nil && len(groups) > 0 {
+		return fmt.Errorf("without %s, %s would be down, because automatic failover is paused; "+
+			"first run `vipctl drain %[1]s` or `vipctl resume`", node, condition.Enumerate(groups))
+	}
+	return nil
 }

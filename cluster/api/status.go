@@ -111,8 +111,9 @@ type NodeStatus struct {
 	Version           string            `json:"version,omitempty"`
 	MaxCommandVersion int               `json:"max_command_version,omitempty"`
 	Drained           bool              `json:"drained,omitempty"`
-	Labels            map[string]string `json:"labels,omitempty"` // from the node file
-	Groups            []string          `json:"groups"`           // whose Holder is this node
+	Stopping          bool              `json:"stopping,omitempty"` // it is alive, but has handed its groups over in order to stop
+	Labels            map[string]string `json:"labels,omitempty"`   // from the node file
+	Groups            []string          `json:"groups"`             // whose Holder is this node
 }
 
 // NodeState is the liveness of a member.

@@ -112,6 +112,7 @@ func (c *cluster) nodeStatuses() []api.NodeStatus {
 			Version:           c.Peers[name].Version,
 			MaxCommandVersion: c.Peers[name].CommandVersion,
 			Drained:           node.Drained,
+			Stopping:          c.nodes[name] == api.Alive && c.report(name).Stopping,
 			Labels:            node.Labels,
 			Groups:            append([]string{}, held[name]...),
 		}

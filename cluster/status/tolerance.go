@@ -143,7 +143,8 @@ func (s scenario) hasLease(node string) bool {
 		// Only its own report says what a voter receives. A node that has just started has no reports yet, and goes by
 		// the voter's renewals.
 		isKnown := voter == node || s.Peers[voter].ReportIsCurrent || s.Local.CatchingUp
-		isUp := voter != s.lost && s.nodes[voter] == api.Alive && isKnown
+		willBeGone := voter == s.lost || (s.loss == Drain && s.report(voter).Stopping)
+		isUp := !willBeGone && s.nodes[voter] == api.Alive && isKnown
 		if isUp && s.connected(node, voter) && s.brokenRoute(node, voter) == "" {
 			reached++
 		}

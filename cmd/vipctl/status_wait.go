@@ -48,6 +48,9 @@ func firstUnready(s api.Status) string {
 		if n.State != api.Alive {
 			return fmt.Sprintf("node %s, whose state is %s", n.Name, n.State)
 		}
+		if n.Stopping {
+			return fmt.Sprintf("node %s, which is shutting down", n.Name)
+		}
 	}
 	for _, g := range s.Groups {
 		if !g.State.Up() {

@@ -162,3 +162,29 @@ func TestHiddenDependenciesOfTheQuorum(t *testing.T) {
 		})
 	}
 }
+
+// The dry run is what operators ask before a reboot, so it has to know of a pause, and of a host that is shutting down.
+func TestDryRunBeforeAReboot(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		holder, standby, witness := w.Host("a"), w.Host("b"), w.Host("c")
+		w.Move("g1", holder)
+		w.Sleep(2 * time.Second)
+		expect := func(h *Host, mayStop bool) {
+			if _, err := call(holder, api.DrainRequest{Node: h.Name, On: true, DryRun: true}); (err == nil) != mayStop {
+				w.Fail("may %s stop? got error %v, want the answer %t", h.Name, err, mayStop)
+			}
+		}
+		expect(holder, true)
+		mustCall(holder, api.PauseRequest{On: true})
+		expect(holder, false)
+		mustCall(holder, api.PauseRequest{})
+
+		expect(witness, true)
+		mustCall(standby, api.HandOverRequest{})
+		w.Sleep(time.Second)
+		expect(witness, false)
+		if nodes := w.statusAt(holder).Nodes; !nodes[1].Stopping {
+			w.Fail("status does not say that %s is shutting down: %+v", standby.Name, nodes[1])
+		}
+	})
+}
