@@ -42,17 +42,19 @@
   ansible.builtin.shell: |
     set -e
     {% if (vipd_status.stdout | from_json).cluster is defined %}
-    vipctl status --wait --timeout 2m
     {% if vipd_force | bool %}
     vipctl restart-hold 20s || true
+    systemctl restart vipd
+    vipctl status --wait --timeout 30s || true
     {% else %}
     refuse() { printf '%s\nset vipd_force=true to restart this node anyway\n' "$outage" >&2; exit 1; }
+    outage=$(vipctl status --wait --timeout 2m 2>&1) || refuse
     outage=$(vipctl drain --dry-run {{ (vipd_status.stdout | from_json).node | quote }} 2>&1) && outage=
     case $outage in *"would have no quorum"*) refuse ;; esac
     vipctl restart-hold 20s || [ -z "$outage" ] || refuse
-    {% endif %}
     systemctl restart vipd
     vipctl status --wait --timeout 2m
+    {% endif %}
     {% else %}
     systemctl restart vipd
     {% endif %}
