@@ -90,3 +90,42 @@ func TestServiceCheck(t *testing.T) {
 	s.Must(s.AwaitHolder(s.Wait(), "web", standby))
 	s.Must(s.AwaitGroup(s.Wait(), "web", "is served", func(g api.GroupStatus) bool { return g.State == api.GroupServing }))
 }
+
+// The standby's firewall drops the service's port, which a client notices only when its check times out. The takeover must
+// not be recorded as the end of the outage meanwhile.
+func TestTakeoverThatClientsCannotReach(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 3)
+	holder, standby := s.Nodes[0], s.Nodes[1]
+	s.serveHTTP(holder)
+	s.serveHTTP(standby)
+	site := state.Check{
+		Name: "site", HTTP: &state.HTTPCheck{URL: "http://" + web4.String() + "/", Status: http.StatusOK},
+		About: state.AboutService, Interval: 200 * time.Millisecond, Timeout: 2 * time.Second, Rise: 1, Fall: 1,
+	}
+	g := harness.Group("web", web4.String()+"/24")
+	g.Nodes = []string{holder.Name, standby.Name}
+	g.Priorities = map[string]int{holder.Name: 110}
+	g.Checks = []state.CheckUse{{Name: site.Name}}
+	_, err := api.Call(s.Wait(), holder.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{site}})
+	s.Must(err)
+	s.Must(s.AwaitHolder(s.Wait(), "web", holder))
+	s.nft(standby, "table inet site { chain input { type filter hook input priority 0; iifname eth0 tcp dport 80 drop; }; }")
+	s.Await("the group can be moved", func(ctx context.Context) error {
+		_, err := api.Call(ctx, standby.Client, api.MoveRequest{Group: "web", Node: standby.Name})
+		return err
+	})
+
+	s.Await("the history has the time on the standby as downtime", func(context.Context) error {
+		events := s.history(holder)
+		for _, e := range events {
+			if e.Node == standby.Name && e.Group == "web" && e.From != "" && e.Duration > 0 && e.Duration < site.Timeout {
+				s.Fatalf("clients never reached the standby, but the history has %+v", e)
+			}
+		}
+		if !slices.ContainsFunc(events, func(e state.Event) bool { return e.EndsOutage() && e.Duration > site.Timeout }) {
+			return fmt.Errorf("events = %+v", events)
+		}
+		return nil
+	})
+}

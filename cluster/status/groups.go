@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -198,7 +199,7 @@ func (c *cluster) judgeService(g *group) {
 		g.service = health.ServiceVerdictOf(c.State, g.spec, g.holder, c.currentReports())
 	}
 	service := g.service
-	switch failing := report.FailingCheck(c.State, g.spec); {
+	switch failing := cmp.Or(report.FailingCheck(c.State, g.spec), report.MissingRole(c.State, g.spec)); {
 	case failing != "":
 		g.add(condition.ServiceFailing, describeCheck(failing, report), report.Checks[failing].Since)
 	case service.Own.State == check.Failing:

@@ -22,6 +22,10 @@ type Service struct {
 	Works bool
 	// IsStarting is set while a service check on the holder is waiting for its first success.
 	IsStarting bool
+	// IsUntested is set if Works would be, but for a service check on the holder that has no result yet.
+	IsUntested bool
+	// AwaitsClient is set if some host runs a service check as a client, has no result yet, and no other has succeeded.
+	AwaitsClient bool
 	// Clients lists the other hosts from which the group's service checks pass.
 	Clients []string
 	// Problem says what keeps the holder from serving, as a clause in which the holder describes itself. It may be empty.
@@ -35,7 +39,10 @@ func (s Services) Of(name string) Service {
 	service := Service{State: g.state, Holder: g.holder, IsStarting: own == check.Waiting || own == check.Starting}
 	service.Clients = g.service.SuccessfulClients
 	isUp := g.state == api.GroupServing || g.state == api.GroupUnverified
-	service.Works = isUp && s.c.isReporting(g.holder) && !service.IsStarting
+	isUp = isUp && s.c.isReporting(g.holder)
+	service.Works = isUp && !service.IsStarting
+	service.IsUntested = isUp && own == check.Waiting
+	service.AwaitsClient = g.service.AwaitsClient && len(service.Clients) == 0
 	switch g.state {
 	case api.GroupDegraded:
 		service.Problem = "a health check failed"

@@ -62,6 +62,7 @@ type debouncer struct {
 	Status
 	rise, fall int
 	hasRun     bool
+	hasPassed  bool
 	streak     int       // consecutive outcomes that contradict State
 	silences   int       // consecutive outcomes with NoResponse
 	passedAt   time.Time // when the last successful run began
@@ -86,6 +87,9 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 
 	observed, threshold := Failing, d.fall
 	switch {
+	case o.OK && d.AsClient && !d.hasPassed:
+		observed = OK
+		threshold = 1 // The holder's first success counts at once too.
 	case o.OK:
 		observed = OK
 		threshold = d.rise
@@ -103,6 +107,7 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 	}
 	if o.OK && d.State == OK {
 		d.passedAt = o.Began
+		d.hasPassed = true
 	}
 	d.silences++
 	if !o.NoResponse {

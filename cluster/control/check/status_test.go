@@ -129,6 +129,18 @@ func TestRiseAndFall(t *testing.T) {
 var epoch = time.Unix(1_700_000_000, 0)
 
 // Each change of a file's number is reported.
+// A client that has seen the service start must not contradict the holder, whose first success counts at once.
+func TestFirstSuccessOfAClientCountsAtOnce(t *testing.T) {
+	d := newDebouncer(state.Check{Rise: 2, Fall: 1}, time.Time{})
+	d.AsClient = true
+	for i, want := range []State{Failing, OK, Failing, Failing} {
+		d.add(time.Time{}, outcome{OK: i%2 == 1})
+		if d.State != want {
+			t.Errorf("after run %d the state is %s, want %s", i+1, d.State, want)
+		}
+	}
+}
+
 func TestValueChangeIsReported(t *testing.T) {
 	r := newDebouncer(state.Check{Fall: 1, Rise: 1}, epoch)
 	var changed []bool

@@ -30,6 +30,8 @@ const (
 	takeoverTime = 2 * time.Second
 	// probeTime is how long other nodes take to find out that an address is unreachable on its new holder.
 	probeTime = 4 * time.Second
+	// reportTime is how long a node takes to learn of a new holder and to report the result of a check.
+	reportTime = time.Second
 	// settleTimeout is how long a drill waits for its groups to be served again, in addition to their prepare scripts.
 	settleTimeout = 15 * time.Second
 	// retryInterval is the time between two attempts to record the end of a drill.
@@ -47,7 +49,7 @@ func Timeout(view *state.State, groups []string) time.Duration {
 			longestStart = max(longestStart, startTime(view, g))
 		}
 	}
-	return Duration(view.Profile) + longestStart + probeTime + settleTimeout
+	return Duration(view.Profile) + longestStart + testTime(view, groups) + settleTimeout
 }
 
 // startTime returns how long a new holder may take to prepare a group and to start its service.
@@ -166,7 +168,7 @@ func (r *Runner) carryOut(ctx context.Context, drill *state.Drill) {
 	r.returnedFrom.Store(drill.Index)
 	r.setSilent(false)
 	r.opts.Log.Info("drill: resuming lease renewals")
-	r.observe(ctx, drill, isProbed(view, drill.Groups))
+	r.observe(ctx, drill, testTime(view, drill.Groups))
 }
 
 func (r *Runner) setSilent(silent bool) {
@@ -175,11 +177,11 @@ func (r *Runner) setSilent(silent bool) {
 	r.opts.StatusChanged.Notify()
 }
 
-// observe returns when the drill's groups are served again and the probes have had time to test them, or when ctx ends.
-func (r *Runner) observe(ctx context.Context, drill *state.Drill, probed bool) {
+// observe returns when the drill's groups are served again and have been tested for testTime, or when ctx ends.
+func (r *Runner) observe(ctx context.Context, drill *state.Drill, testTime time.Duration) {
 	settled := func() (bool, error) { return !r.isRunning(drill) || allServed(r.opts.Replica.View(), drill), nil }
 	commits := r.opts.Replica.Commits().Later()
-	if loop.Await(ctx, settled, commits) == nil && probed && loop.Sleep(ctx, probeTime) {
+	if loop.Await(ctx, settled, commits) == nil && testTime > 0 && loop.Sleep(ctx, testTime) {
 		_ = loop.Await(ctx, settled, commits) // A failed probe moves the group again. A timeout just ends the drill.
 	}
 }
@@ -198,9 +200,20 @@ func allServed(view *state.State, drill *state.Drill) bool {
 	})
 }
 
-func isProbed(view *state.State, groups []string) bool {
-	return slices.ContainsFunc(groups, func(name string) bool {
+// testTime returns how long probes and service checks take to find a fault of the groups' new holders, or 0 if there are
+// none. A firewall that drops packets shows only when a check times out.
+func testTime(view *state.State, groups []string) (longest time.Duration) {
+	for _, name := range groups {
 		g := view.Groups[name]
-		return g != nil && (g.Probe || len(view.ServiceChecks(g)) > 0)
-	})
+		if g == nil {
+			continue
+		}
+		if g.Probe {
+			longest = max(longest, probeTime)
+		}
+		for _, check := range view.ServiceChecks(g) {
+			longest = max(longest, probeTime, view.Checks[check].Timeout+reportTime)
+		}
+	}
+	return longest
 }

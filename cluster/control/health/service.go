@@ -116,6 +116,18 @@ func (r Report) FailingCheck(view *state.State, g *state.Group) string {
 	return ""
 }
 
+// MissingRole returns the name of a role check that a group requires and that fails on the node, or "" if there is none.
+func (r Report) MissingRole(view *state.State, g *state.Group) string {
+	for _, use := range g.Checks {
+		status := r.Checks[use.Name]
+		isRequired := use.Weight == 0 && !use.Reverse
+		if isRequired && status.State == check.Failing && status.LacksRole(view.Checks[use.Name]) {
+			return use.Name
+		}
+	}
+	return ""
+}
+
 // FailingFor returns how long before this report the node last had reason to believe that it could serve a group's
 // clients. It returns 0 if nothing speaks against that now.
 func (r Report) FailingFor(view *state.State, g *state.Group) time.Duration {

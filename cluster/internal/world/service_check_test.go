@@ -194,6 +194,40 @@ func TestHistoryIncludesFailedChecks(t *testing.T) {
 	}
 }
 
+// During a pause, a holder keeps its group although it has lost its role. Status must not call the group served.
+func TestHolderWithoutItsRole(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		holder := w.Host("a")
+		w.Move("g1", holder)
+		role := ServiceCheck()
+		role.About = state.AboutRole
+		g := groupsOf(w.setup)[0]
+		g.Checks = []state.CheckUse{{Name: role.Name}}
+		w.applyWithCheck(holder, g, role)
+		w.Sleep(time.Second)
+		mustCall(holder, api.PauseRequest{On: true})
+		holder.SetService(false)
+		w.Within(checkFailoverTime, "status names the check", func() bool {
+			return warns(holder, condition.ServiceFailing, role.Name)
+		})
+	})
+}
+
+// A service check that is changed starts over, which is no outage.
+func TestChangedServiceCheckIsNoOutage(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		holder, _ := runOnHolder(w, nil)
+		began := time.Now()
+		spec := mustCall(holder, api.SpecRequest{})
+		spec.Checks[0].Fall++
+		mustCall(holder, api.ApplyRequest{Groups: spec.Groups, Checks: spec.Checks})
+		w.Sleep(5 * time.Second)
+		if history, _ := holder.history("g1", began); len(history.Outages) > 0 {
+			w.Fail("the history has the outages %+v", history.Outages)
+		}
+	})
+}
+
 // After one host has died, status has one problem, and that is its failure.
 func TestTheCauseComesFirst(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {

@@ -72,6 +72,8 @@ type outage struct {
 	endedAt  promise.Instant
 	problem  string // see timeline
 	heldHere bool
+	// awaitsClient is set while another host's service check may still show that the outage has not ended.
+	awaitsClient bool
 }
 
 // NewOutages returns an Outages that sees nothing before Run.
@@ -125,14 +127,20 @@ func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, now promise.Ins
 			t.current.Works = false
 			t.last.until = min(t.last.until, loss.Since)
 		}
-		t.follow(services, name, now, isContinuous)
-		o.advance(t, view, name, services.Of(name), now)
+		service := services.Of(name)
+		if service.IsUntested && t.current.Works && t.current.Holder == service.Holder {
+			service.Works = true // A check that starts over says nothing about the service.
+		}
+		t.follow(services, name, service, now, isContinuous)
+		o.advance(t, view, name, service, now)
+		o.confirm(t, name)
 	}
 }
 
 // follow updates the end of the last period.
-func (t *timeline) follow(services status.Services, group string, now promise.Instant, isContinuous bool) {
-	service := services.Of(group)
+func (t *timeline) follow(
+	services status.Services, group string, service status.Service, now promise.Instant, isContinuous bool,
+) {
 	continues := service.Works && service.Holder == t.last.holder
 	if t.current.Works && (continues || isContinuous) {
 		t.last.until = now
@@ -157,7 +165,7 @@ func (o *Outages) advance(t *timeline, view *state.State, group string, service 
 		}
 	case !previous.Works || previous.Holder != service.Holder:
 		if isHere {
-			o.finished = append(o.finished, outage{group, t.last, now, t.problem, t.heldHere})
+			o.finished = append(o.finished, outage{group, t.last, now, t.problem, t.heldHere, service.AwaitsClient})
 			o.ended.Notify()
 		}
 		next := period{holder: service.Holder, until: now.Add(-view.Profile.Renew)}
@@ -165,6 +173,20 @@ func (o *Outages) advance(t *timeline, view *state.State, group string, service 
 			next.from = next.until // The snapshot lags behind by up to that much.
 		}
 		*t = timeline{last: next, current: service}
+	}
+}
+
+// confirm settles the end of an outage that awaits a client. If the client fails, the outage continues. The caller holds mu.
+func (o *Outages) confirm(t *timeline, group string) {
+	i := slices.IndexFunc(o.finished, func(ended outage) bool { return ended.group == group && ended.awaitsClient })
+	switch {
+	case i < 0:
+	case t.current.State == api.GroupUnreachable && t.current.Holder == o.opts.Node:
+		t.last = o.finished[i].after
+		o.finished = slices.Delete(o.finished, i, i+1)
+	case !t.current.AwaitsClient || !t.current.Works || t.current.Holder != o.opts.Node:
+		o.finished[i].awaitsClient = false
+		o.ended.Notify()
 	}
 }
 

@@ -126,7 +126,7 @@ func (r *Recorder) measure(cluster health.Cluster) time.Duration {
 		// A takeover and its downtime are one event, so the outage waits until the log has the takeover.
 		a := view.Assignments[ended.group]
 		awaitsLog := worksHere && a != nil && a.Holder != r.opts.Node
-		return now.Sub(ended.endedAt) >= batchDelay && !awaitsLog
+		return now.Sub(ended.endedAt) >= batchDelay && !awaitsLog && !ended.awaitsClient
 	})
 
 	r.mu.Lock()

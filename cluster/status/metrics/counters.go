@@ -30,7 +30,7 @@ type Counters struct {
 func NewCounters() *Counters {
 	registry := prometheus.NewRegistry()
 	with := promauto.With(registry)
-	return &Counters{
+	c := &Counters{
 		registry:  registry,
 		startedAt: time.Now(),
 		moves: with.NewCounterVec(prometheus.CounterOpts{
@@ -52,6 +52,11 @@ func NewCounters() *Counters {
 			Buckets: prometheus.ExponentialBuckets(.0005, 2, 12),
 		}),
 	}
+	// Prometheus sees no increase in a series that begins with its first observation.
+	for _, cause := range []string{"failure", "check", "preempt", "command", "drill", "stop"} {
+		c.downtime.WithLabelValues(cause)
+	}
+	return c
 }
 
 // DiskSynced records the duration of a sync of the data directory.
