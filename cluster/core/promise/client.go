@@ -83,6 +83,11 @@ type Client struct {
 	round       uint64  // the number of the latest request that went to all voters
 	roundSentAt Instant // when that request was sent
 	renewNow    bool    // a request to all voters is due at once
+
+	// headStart is how early the client gives up an address whose grants expire before the lease. The fence has one
+	// deadline, and closes early by an eighth of the time that was left when it got that deadline. Such an address would
+	// otherwise interrupt all others.
+	headStart time.Duration
 }
 
 // peer is the client's side of its session with one voter.
@@ -139,16 +144,11 @@ func (c *Client) Deadline() Instant {
 	case c.deadline == 0:
 		return c.nextRenewal()
 	case c.deadline.Before(c.LeaseExpiry()):
-		return min(c.nextRenewal(), c.deadline.Add(-c.headStart()))
+		return min(c.nextRenewal(), c.deadline.Add(-c.headStart))
 	default:
 		return min(c.nextRenewal(), c.deadline)
 	}
 }
-
-// headStart returns how early the client gives up an address whose grants expire before the lease. The fence has one
-// deadline and closes an eighth of a lease before it, so such an address would otherwise interrupt all others. The limit
-// of one renewal applies to the long lease of a restart-hold.
-func (c *Client) headStart() time.Duration { return min(c.timing.Lease/6, c.timing.Renew) }
 
 // LeaseExpiry returns until when a quorum of the voters keeps this client's sessions. It returns 0 if none does.
 func (c *Client) LeaseExpiry() Instant { return c.quorumExpiry(^voterSet(0)) }
@@ -559,7 +559,7 @@ func (c *Client) updateHeld(now Instant) []ClientAction {
 	var revocations, acquisitions []ClientAction
 	var deadline Instant
 	expiries := map[voterSet]Instant{}
-	horizon := max(now, min(now.Add(c.headStart()), c.LeaseExpiry()-1))
+	horizon := max(now, min(now.Add(c.headStart), c.LeaseExpiry()-1))
 	c.removing = false
 	for _, a := range c.addressesInPlay() {
 		expiry, ok := expiries[a.granted]
@@ -593,6 +593,7 @@ func (c *Client) updateHeld(now Instant) []ClientAction {
 	actions := revocations
 	if deadline != c.deadline {
 		c.deadline = deadline
+		c.headStart = min(max(deadline.Sub(now), 0)/6, c.timing.Renew) // The limit applies during a restart-hold.
 		actions = append(actions, SetDeadline{deadline})
 	}
 	return append(actions, acquisitions...)

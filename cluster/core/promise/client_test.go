@@ -245,3 +245,20 @@ func TestExpiringAddressLeavesTheFenceOpen(t *testing.T) {
 		}
 	}
 }
+
+// The timing becomes slower. A voter that grants nothing extends the lease before the other two extend the address, whose
+// grants are short only by the new standard.
+func TestSlowerTimingKeepsTheAddresses(t *testing.T) {
+	own, now := started("n0")
+	late, _ := started("n1")
+	waiting := NewVoter("n2", now, 1, wan, wan.Lease)
+	waiting.Step(now, LogConfigured{1})
+	own.Step(now, Batch[VoterEvent]{TimingChanged{Timing: wan}, MaxLeaseStored{Lease: wan.Lease}})
+	c := NewClient(7, 0, fast)
+	exchange(now, c, own, VotersCommitted{1, []string{"n0", "n1", "n2"}}, late, waiting)
+	exchange(now, c, own, Want{Address: x1, Generation: 1}, late, waiting)
+	exchange(now.Add(fast.Renew), c, own, TimingChanged{Timing: wan}, waiting)
+	if !c.addresses[x1].held {
+		t.Error("the client has given up an address whose grants are as fresh as usual")
+	}
+}
