@@ -115,6 +115,8 @@ func TestTakeoverThatClientsCannotReach(t *testing.T) {
 		_, err := api.Call(ctx, standby.Client, api.MoveRequest{Group: "web", Node: standby.Name})
 		return err
 	})
+	s.awaitCondition(standby, condition.ServiceUnreachable, "web")
+	s.nft(standby, "delete table inet site")
 
 	s.Await("the history has the time on the standby as downtime", func(context.Context) error {
 		events := s.history(holder)

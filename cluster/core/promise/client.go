@@ -559,7 +559,10 @@ func (c *Client) updateHeld(now Instant) []ClientAction {
 	var revocations, acquisitions []ClientAction
 	var deadline Instant
 	expiries := map[voterSet]Instant{}
-	horizon := max(now, min(now.Add(c.headStart), c.LeaseExpiry()-1))
+	horizon := func(margin time.Duration) Instant { return max(now, min(now.Add(margin), c.LeaseExpiry()-1)) }
+	keepBeyond := horizon(c.headStart)
+	// Grants that are about to expire are not worth acquiring. Those of another voter may be on their way.
+	acquireBeyond := horizon(max(c.headStart, c.timing.Renew/2))
 	c.removing = false
 	for _, a := range c.addressesInPlay() {
 		expiry, ok := expiries[a.granted]
@@ -568,7 +571,7 @@ func (c *Client) updateHeld(now Instant) []ClientAction {
 			expiries[a.granted] = expiry
 		}
 		expiry = max(expiry, a.carriedUntil)
-		mayHold := a.want.Rank != None && !a.removing && horizon.Before(expiry)
+		mayHold := a.want.Rank != None && !a.removing && keepBeyond.Before(expiry)
 		switch {
 		case a.held && !mayHold:
 			a.held = false
@@ -576,7 +579,7 @@ func (c *Client) updateHeld(now Instant) []ClientAction {
 			a.carriedUntil = 0
 			delete(c.preemptedAt, a.Address)
 			revocations = append(revocations, Revoke{a.Address})
-		case !a.held && mayHold && a.want.Rank >= 0:
+		case !a.held && mayHold && a.want.Rank >= 0 && acquireBeyond.Before(expiry):
 			a.held = true
 			a.unused = a.granted&^a.vacant == 0
 			acquisitions = append(acquisitions, Acquire{a.Address, a.unused})
