@@ -62,12 +62,12 @@ func (h *Host) RollBack(to Snapshot) {
 	h.RestoreDataDir(to)
 }
 
-// isRolledBackVoterOfTwo reports whether a host has lost data, and every election needs its vote.
-func (w *World) isRolledBackVoterOfTwo(h *Host) bool {
+// isIndispensableAndRolledBack reports whether a host has lost data, and no quorum exists without it.
+func (w *World) isIndispensableAndRolledBack(h *Host) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	voters := w.history.view.Voters.Names
-	return h.lostData && len(voters) == 2 && slices.Contains(voters, h.Name)
+	return h.lostData && len(voters) <= 2 && slices.Contains(voters, h.Name)
 }
 
 // newestLogWithoutLostEntries returns the host with the newest log, if no voter has the entries that rolledBack once had. A

@@ -203,12 +203,12 @@ func (o *operator) finish() {
 	w.outlastLeases()
 }
 
-// recoverFromLostEntries runs `vipctl recover` in the one case in which a single rollback needs it: one of two voters has
-// lost entries that the other lacks, and there is no leader. See storage/README.md.
+// recoverFromLostEntries runs `vipctl recover` in the one case in which a single rollback needs it: one of at most two voters
+// has lost entries that no other voter has, and there is no leader. See storage/README.md.
 func (o *operator) recoverFromLostEntries() {
 	w := o.world
 	for _, h := range w.hosts {
-		if !w.isRolledBackVoterOfTwo(h) {
+		if !w.isIndispensableAndRolledBack(h) {
 			continue
 		}
 		var newest *Host
