@@ -98,7 +98,7 @@ var omissions = []omission{
 	{"a resumed voter assumes only ordinary renewals", "saved_state.go",
 		"PromiseDuration(state.Timing.Lease)", "PromiseDuration(state.MaxLease)", saving, regexp.MustCompile("prolongs")},
 	{"a retained address is revoked when its grants expire", "client.go",
-		"!a.removing && horizon.Before(expiry)", "!a.removing && (a.want.Retain || horizon.Before(expiry))",
+		"!a.removing && keepBeyond.Before(expiry)", "!a.removing && (a.want.Retain || keepBeyond.Before(expiry))",
 		"EveryOrder/the_holder_retains", splitBrain},
 	{"the disk covers every lease", "voter.go",
 		"lease := min(r.Lease, v.maxLease)", "lease := r.Lease", lease, splitBrain},
