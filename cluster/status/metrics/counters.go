@@ -65,6 +65,11 @@ func (c *Counters) DiskSynced(took time.Duration) { c.diskSync.Observe(took.Seco
 // Gather returns the counters, after counting the new events of view. view is nil if the node is not a member.
 func (c *Counters) Gather(view *state.State) ([]*dto.MetricFamily, error) {
 	if view != nil {
+		// The alert for a flapping group would miss the first failover of a series that begins with it.
+		for group := range view.Groups {
+			c.moves.WithLabelValues(group, "failure")
+			c.moves.WithLabelValues(group, "check")
+		}
 		c.countHistory(view)
 	}
 	return c.registry.Gather()
