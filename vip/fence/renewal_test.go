@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os/exec"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -181,6 +182,8 @@ func TestTimeoutSteps(t *testing.T) {
 
 // The holder renews a lease of 260 ms while the administrator loads, lists and reloads a block list of 200,000
 // networks. Each load holds the nftables lock for longer than the lease.
+//
+// The two run on different CPUs. On one CPU, a kernel without preemption would stall the holder, as the README says.
 func TestLongLeaseSurvivesALargeFirewall(t *testing.T) {
 	const lease, interval, networks = 260 * time.Millisecond, 100 * time.Millisecond, 200_000
 	need.Tools(t, "nft")
@@ -192,12 +195,14 @@ func TestLongLeaseSurvivesALargeFirewall(t *testing.T) {
 	}
 	firewall.WriteString("}\n")
 
+	holderCPU, otherCPUs := splitCPUs(t)
 	l := newLab(t)
 	p := l.prober(t)
 	f := l.openHolding(t, Options{})
 	administrator := make(chan error, 1)
 	go func() {
 		err := nstest.Join(l.host)
+		err = errors.Join(err, unix.SchedSetaffinity(0, &otherCPUs)) // nft inherits it.
 		for _, input := range []string{firewall.String(), "list ruleset", firewall.String()} {
 			cmd := exec.CommandContext(t.Context(), "nft", "-f", "-")
 			cmd.Stdin = strings.NewReader(input)
@@ -209,17 +214,20 @@ func TestLongLeaseSurvivesALargeFirewall(t *testing.T) {
 	}()
 
 	realtime(t)
+	runtime.LockOSThread() // Never unlocked, so that the pinned thread ends with the test.
+	check(t, unix.SchedSetaffinity(0, &holderCPU))
 	var slowest time.Duration
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
 	for !t.Failed() {
 		start := time.Now()
 		if err := f.Extend(after(lease)); err != nil {
 			t.Errorf("renewal failed after %v: %v", time.Since(start), err)
 		}
 		slowest = max(slowest, time.Since(start))
+		// A timer of the runtime would fire on another thread, which may be on a stalled CPU.
+		pause := unix.NsecToTimespec(int64(interval))
+		_ = unix.Nanosleep(&pause, nil) // A signal only brings the next renewal forward.
 		select {
-		case <-ticker.C:
+		default:
 		case err := <-administrator:
 			check(t, err)
 			check(t, f.Extend(after(waitTimeout)))
@@ -229,4 +237,19 @@ func TestLongLeaseSurvivesALargeFirewall(t *testing.T) {
 		}
 	}
 	<-administrator
+}
+
+// splitCPUs returns one of the CPUs that this process may use, and all the others.
+func splitCPUs(t *testing.T) (first, others unix.CPUSet) {
+	check(t, unix.SchedGetaffinity(0, &others))
+	if others.Count() < 2 {
+		need.OK(t, errors.New("needs two CPUs"))
+	}
+	cpu := 0
+	for !others.IsSet(cpu) {
+		cpu++
+	}
+	first.Set(cpu)
+	others.Clear(cpu)
+	return first, others
 }
