@@ -118,11 +118,14 @@ var states = []struct {
 // abandon leaves a fence to the kernel, and returns when its lease is over.
 func abandon(t *testing.T, f *Fence) {
 	end := after(50 * time.Millisecond)
-	if err := f.Extend(end); errors.Is(err, ErrStalled) {
+	switch err := f.Extend(end); {
+	case errors.Is(err, ErrStalled), errors.Is(err, ErrShut):
 		check(t, f.Shut()) // this machine is too slow for that deadline
+	default:
+		check(t, err)
 	}
 	f.Detach()
-	until(end)()
+	awaitTick(t, end)
 }
 
 func (l *lab) removeVIPs(t *testing.T) {

@@ -110,7 +110,7 @@ func TestRenewalFallsBackToTransactions(t *testing.T) {
 			if err := f.Extend(end); errors.Is(err, ErrStalled) {
 				check(t, f.Shut()) // this machine is too slow for that deadline
 			}
-			until(end)()
+			awaitTick(t, end)
 			wantReplies(t, p, "after the deadline", nil, vips...)
 			if err := f.Extend(after(waitTimeout)); !errors.Is(err, ErrShut) {
 				t.Errorf("Extend after the deadline: %v, want ErrShut", err)

@@ -2,8 +2,11 @@ package fence
 
 import (
 	"errors"
+	"runtime"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"vipd/e2e/poll"
 	"vipd/vip/clock"
@@ -35,6 +38,19 @@ func (c *stallingClock) arm(n int, stall func()) {
 // until returns a function that sleeps until an instant.
 func until(instant int64) func() {
 	return func() { <-time.After(time.Duration(instant - clock.Now())) }
+}
+
+// awaitTick returns when the kernel has counted a timer tick after an instant. Timeouts in nftables are counted in ticks,
+// which stop while a hypervisor does not run the CPU that counts them. The profile's margin allows for that.
+func awaitTick(tb testing.TB, instant int64) {
+	tb.Helper()
+	until(instant)()
+	var now, lastTick unix.Timespec
+	check(tb, unix.ClockGettime(unix.CLOCK_MONOTONIC, &now))
+	for lastTick.Nano() < now.Nano() {
+		runtime.Gosched()
+		check(tb, unix.ClockGettime(unix.CLOCK_MONOTONIC_COARSE, &lastTick))
+	}
 }
 
 // openBriefly opens the fence for a few tenths of a second, and returns the deadline.
@@ -145,7 +161,7 @@ func TestLateWriteIsCappedByThePreviousDeadline(t *testing.T) {
 			}
 			return nil
 		})
-		until(end)()
+		awaitTick(t, end)
 		wantReplies(t, p, "after the deadline", nil, vips...)
 	}
 }
@@ -221,7 +237,7 @@ func TestShortLeaseDoesNotStayOpen(t *testing.T) {
 // renewal must be detected without one.
 func TestLateExtensionNeedsNoTransaction(t *testing.T) {
 	f := newLab(t).create(t, Options{})
-	until(f.openBriefly(t))()
+	awaitTick(t, f.openBriefly(t))
 	f.lease.renewer.writer.close()
 	if err := f.Extend(after(waitTimeout)); !errors.Is(err, ErrShut) {
 		t.Errorf("Extend after the deadline: %v, want ErrShut", err)
