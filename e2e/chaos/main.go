@@ -111,8 +111,8 @@ func run(ctx context.Context, length time.Duration, seed uint64, evidenceDir str
 	problems := append(n.problems, awaitRecovery(cluster, client, watch.Addrs))
 	report, err := client.Stop()
 	for _, s := range report.SplitBrains() {
-		problems = append(problems, fmt.Errorf("%w: %s and %s both served %s for %v; %s has the packets and the logs",
-			errViolation, s.Hosts[0], s.Hosts[1], s.Addr, s.Until.Sub(s.At), evidenceDir))
+		problems = append(problems, fmt.Errorf("%w: %s and %s both served %s at %.3f s for %v; %s has the evidence",
+			errViolation, s.Hosts[0], s.Hosts[1], s.Addr, s.At.Sub(n.began).Seconds(), s.Until.Sub(s.At), evidenceDir))
 	}
 	if err := errors.Join(append(problems, err)...); err != nil {
 		return fmt.Errorf("%w\n%s", err, cluster.Logs(2<<10))

@@ -49,6 +49,7 @@ func recording(end float64, events ...Event) Recording {
 		},
 		Known: virtual, Events: events, Sent: make([][streams]int, 1),
 		Timeout: 200 * time.Millisecond, Window: 50 * time.Millisecond, Threshold: 10 * time.Millisecond,
+		Prober: Prober{CensusInterval: 10 * time.Millisecond},
 	}
 }
 
@@ -78,6 +79,10 @@ func TestSplitBrains(t *testing.T) {
 		{"one holder replies only to ARP", []Event{
 			ans(CensusResolve, x, 0, 1), inRound(2, y, 2, 3), ans(CensusResolve, x, 4, 5),
 		}, 1},
+		{"an ARP reply from behind a slow link", []Event{
+			ans(c, x, 0, 45), ans(c, y, 46, 47), ans(CensusResolve, x, 50, 55),
+		}, 0},
+		{"an echo reply from behind a slow link", []Event{ans(c, x, 0, 45), ans(c, y, 46, 47), ans(c, x, 50, 95)}, 1},
 		{"read in the wrong order", []Event{ans(c, x, 0, 1), ans(c, y, 4, 5), ans(c, x, 2, 3)}, 0},
 		{"three hosts in turn", []Event{ans(c, x, 0, 1), ans(c, y, 2, 3), ans(c, z, 4, 5)}, 0},
 		{"two pairs", []Event{ans(c, x, 0, 1), ans(c, y, 2, 3), ans(c, x, 4, 5), ans(c, z, 6, 7), ans(c, x, 8, 9)}, 2},

@@ -27,6 +27,7 @@
 //
 // With [Options.EvidenceDir], the probe keeps the packet capture and the logs of any run with a split brain.
 //
-// Broadcast requests are not used as proof, because an ARP reply does not identify its request. A reply from a VRRP
+// Broadcast requests are not used as proof, because an ARP reply does not identify its request. The census rotates
+// its sender address for that reason, and uses only the echo replies of a host whose link is slow. A reply from a VRRP
 // virtual MAC address is attributed to the host that the request was sent to, or to no host for a broadcast request.
 package probe

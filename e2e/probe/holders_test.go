@@ -63,6 +63,28 @@ func TestQuickMoves(t *testing.T) {
 	}
 }
 
+// Replies that a former holder sent before a move are not reported as split brain, however late they arrive.
+func TestMoveFromBehindASlowLink(t *testing.T) {
+	const delay = 50 * time.Millisecond
+	eachFamily(t, func(t *testing.T, vip netip.Addr) {
+		l := lab.New(t, lab.Options{Hosts: 2})
+		if err := l.Hosts[0].Port.Impair(lab.Impairment{Delay: delay, Jitter: delay, Reorder: 200, Duplicate: 200}); err != nil {
+			t.Fatal(err)
+		}
+		add1(t, l.Hosts[0], vip)
+		p := watch(t, l, func(o *Options) { o.Window = 12 * time.Millisecond }, vip)
+		pause(8 * delay) // The link fills with requests and replies.
+		await(t, p, vip, "node1")
+		del(t, l.Hosts[0], vip)
+		add1(t, l.Hosts[1], vip)
+		await(t, p, vip, "node2")
+		pause(4 * delay) // The last replies of node1 arrive.
+		if a := stop(t, p, vip); len(a.SplitBrains) > 0 {
+			t.Errorf("split brains %+v", a.SplitBrains)
+		}
+	})
+}
+
 // The probe detects an overlap that lasts only a few milliseconds.
 func TestShortOverlap(t *testing.T) {
 	l := lab.New(t, lab.Options{Hosts: 2})

@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// slowLinkMemory is how long a host's link counts as slow before and after a late echo reply. It exceeds every delay that
+// the lab can cause.
+const slowLinkMemory = time.Second
+
 // proof is a reply from host Y between two replies from host X.
 type proof struct{ before, between, after Event }
 
@@ -13,8 +17,9 @@ type proof struct{ before, between, after Event }
 func (rec *Recording) doubles(events []Event) []SplitBrain {
 	var found []SplitBrain
 	var recent []Event
+	late := rec.lateEchoes(events)
 	for _, e := range events {
-		if !rec.witness(e) {
+		if !rec.witness(e, late[e.Host]) {
 			continue
 		}
 		// A proof that ends with e must begin after this time.
@@ -30,10 +35,30 @@ func (rec *Recording) doubles(events []Event) []SplitBrain {
 	return found
 }
 
+// lateEchoes returns, for each host, the times at which its late echo replies arrived. A reply is late if the census has
+// used half of its sender addresses since the request.
+func (rec *Recording) lateEchoes(events []Event) map[uint16][]int64 {
+	late := map[uint16][]int64{}
+	for _, e := range events {
+		isEcho := !e.Announcement && (e.Stream == Echo || e.Stream == CensusEcho)
+		if isEcho && time.Duration(e.Received-e.Sent) > rec.Prober.CensusInterval*censusSpares/2 {
+			late[e.Host] = append(late[e.Host], e.Received)
+		}
+	}
+	return late
+}
+
 // witness reports whether a reply proves that its host served the address at some instant between the sending of the
-// request and the receipt of the reply.
-func (rec *Recording) witness(e Event) bool {
-	return !e.Announcement && e.Stream != Resolve && !rec.Hosts[e.Host].virtual()
+// request and the receipt of the reply. late lists the late echo replies of that host.
+func (rec *Recording) witness(e Event, late []int64) bool {
+	if e.Announcement || e.Stream == Resolve || rec.Hosts[e.Host].virtual() {
+		return false
+	}
+	// The reply to a resolve request is matched with the latest request from the same sender address. On a slow link it
+	// may belong to an earlier one, so only echo replies count there.
+	next, _ := slices.BinarySearch(late, e.Received-int64(slowLinkMemory))
+	isLinkSlow := next < len(late) && late[next] <= e.Received+int64(slowLinkMemory)
+	return e.Stream != CensusResolve || !isLinkSlow
 }
 
 // findProof searches recent for a reply from another host that follows a reply from after's host. Each request must
