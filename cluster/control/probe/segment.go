@@ -157,14 +157,13 @@ func allReportOn(cluster health.Cluster, iface string) bool {
 	return true
 }
 
-// segmentOn returns the segment of the live nodes that exchange hellos on an interface. It omits nodes with a
-// restart-hold, which may be restarting.
+// segmentOn returns the segment of the live nodes that exchange hellos on an interface.
 func segmentOn(cluster health.Cluster, iface string) health.Segment {
 	segment := health.Segment{}
 	for name, report := range cluster.Reports() {
 		node := cluster.State.Nodes[name]
 		missing, listens := report.MissingHellos[iface]
-		if listens && cluster.IsCurrent(name) && node.Live() && node.ExtendedLease == 0 {
+		if listens && cluster.IsCurrent(name) && node.Live() {
 			segment[name] = missing
 		}
 	}
@@ -247,7 +246,7 @@ func peerTests(view *state.State, reports map[string]health.Report, self, iface 
 	var tests []health.NeighborTest
 	for _, peer := range slices.Sorted(maps.Keys(reports)) {
 		test, tied := reports[peer].NeighborTests[iface]
-		if tied && isTarget(view, self, peer) && shareGroup(view, iface, self, peer) {
+		if tied && peer != self && view.Nodes[peer].Live() && shareGroup(view, iface, self, peer) {
 			tests = append(tests, test)
 		}
 	}

@@ -32,6 +32,40 @@ func TestHoldersPortFails(t *testing.T) {
 	})
 }
 
+// A restart-hold does not delay that, whether the holder has it or the only other host.
+func TestHoldersPortFailsDuringRestartHold(t *testing.T) {
+	for _, onHolder := range []bool{true, false} {
+		Play(t, pairWithWitness, func(w *World) {
+			enableProbes(w)
+			holder := w.Holder("g1")
+			if onHolder {
+				restartHold(w, holder, 30*time.Second)
+			} else {
+				restartHold(w, w.Hosts(holder)[0], 30*time.Second)
+			}
+			w.Unplug(holder)
+			w.awaitTakeover("g1", holder, portFailoverTime)
+		})
+	}
+}
+
+// The peers miss the hellos of a daemon that restarts. Its successor does not take that for a failed port, even if the
+// peers' reports are slow.
+func TestRestartIsNoPortFailure(t *testing.T) {
+	for _, setup := range []Setup{pairWithWitness, {Hosts: 3, Groups: 1}} {
+		Play(t, setup, func(w *World) {
+			enableProbes(w)
+			holder := w.Holder("g1")
+			w.Delay(w.Hosts(holder), []*Host{holder}, 400*time.Millisecond)
+			restartHold(w, holder, 20*time.Second)
+			holder.Stop()
+			w.stays("g1", holder, 1500*time.Millisecond)
+			holder.Start()
+			w.stays("g1", holder, 10*time.Second)
+		})
+	}
+}
+
 // If no host receives any hellos, the network is at fault, and no group moves.
 func TestWholeServiceNetworkFails(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
