@@ -88,7 +88,6 @@ var longSearches = []search{
 		leases: true, profiles: true, voterResumes: true,
 	}),
 	oneVoter("the client yields to any rival", searchSpace{wants: []Want{chosen, yielding}, rival: true}),
-	twoClients("the holder yields to its successor", 2, searchSpace{wants: []Want{yielding}}),
 	oneVoter("a rival claims the address", searchSpace{rival: true}),
 	oneVoter("a chosen rival claims the address", searchSpace{rival: true, wants: []Want{next}}),
 	oneVoter("a rival claims the address, the client withdraws, and the voter restarts",
@@ -105,7 +104,8 @@ var longSearches = []search{
 	twoClients("a voter is removed", 2, withConfigs([]string{"v0", "v1"}, []string{"v1"})),
 	twoClients("two voters restart", 2, searchSpace{voterReboots: true, voterResumes: true}),
 	twoClients("a voter is replaced", 2, withConfigs([]string{"v0"}, []string{"v0", "v1"}, []string{"v1"})),
-	// The whole space would take longer than all other searches together.
+	// Each of these spaces would take longer as a whole than all other searches together.
+	twoClients("the holder yields to its successor", 2, searchSpace{wants: []Want{yielding}, maxStates: 10_000_000}),
 	twoClients("three voters reboot", 3, searchSpace{voterReboots: true, maxStates: 10_000_000}),
 }
 
