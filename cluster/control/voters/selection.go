@@ -50,6 +50,13 @@ type Selection struct {
 	wake chan struct{}
 
 	absentSince map[string]promise.Instant // when this leader first saw each member not running
+	voters      map[string]voterProcess
+}
+
+// voterProcess is the daemon of a voter, and when this leader first saw it.
+type voterProcess struct {
+	incarnation string
+	seenAt      promise.Instant
 }
 
 // NewSelection returns a Selection. It starts nothing.
@@ -76,6 +83,7 @@ func (s *Selection) step(ctx context.Context) time.Duration {
 		return loop.UntilTick()
 	}
 	s.observeMembers(view, cluster.Now)
+	s.observeVoters(cluster)
 	if s.Raft.NewestConfig() != view.Voters.Index {
 		return selectionRetry // the previous change is not committed yet
 	}
@@ -103,6 +111,35 @@ func (s *Selection) observeMembers(view *state.State, now promise.Instant) {
 	}
 }
 
+// observeVoters records since when the daemon of each live voter has been running. A daemon reports before it registers.
+func (s *Selection) observeVoters(cluster health.Cluster) {
+	previous := s.voters
+	s.voters = map[string]voterProcess{}
+	for _, name := range cluster.State.Voters.Names {
+		node := cluster.State.Nodes[name]
+		if !node.Live() {
+			continue
+		}
+		process := previous[name]
+		isRestarting := cluster.IsCurrent(name) && cluster.Report(name).Incarnation != node.Incarnation
+		if isRestarting || process.incarnation != node.Incarnation {
+			process = voterProcess{incarnation: node.Incarnation, seenAt: cluster.Now}
+		}
+		s.voters[name] = process
+	}
+}
+
+// mayChangeVoters reports whether a change of the voters is safe now, and would not interrupt a holder. A voter that has
+// just started may not be granting yet, and its first response makes a holder drop what the former voters had granted.
+func (s *Selection) mayChangeVoters(cluster health.Cluster) bool {
+	for _, process := range s.voters {
+		if cluster.Now.Sub(process.seenAt) < cluster.State.Profile.Lease {
+			return false
+		}
+	}
+	return s.Configuration.MayChangeVoters()
+}
+
 // nextChange returns the configuration change that is due, or nil and the delay until the next check.
 func (s *Selection) nextChange(
 	ctx context.Context, cluster health.Cluster, servers map[string]state.Role,
@@ -118,7 +155,7 @@ func (s *Selection) nextChange(
 				removalBlocked = true // until another member has left, returned or been promoted
 				continue
 			}
-			if !s.Configuration.MayChangeVoters() {
+			if !s.mayChangeVoters(cluster) {
 				return nil, selectionRetry
 			}
 			if name == cluster.Self {
@@ -154,7 +191,7 @@ func (s *Selection) nextVoterChange(
 	switch {
 	case change == (Change{}):
 		return nil, loop.UntilTick()
-	case !s.Configuration.MayChangeVoters():
+	case !s.mayChangeVoters(cluster):
 		return nil, selectionRetry
 	case change.TransferFirst:
 		s.transferLeadership(ctx)

@@ -100,3 +100,24 @@ func TestUnreachableLearnerIsPassedOver(t *testing.T) {
 		})
 	})
 }
+
+// A holder relies on the grants of the former voters until the new ones respond. A voter that has just rebooted must not
+// cut that short.
+func TestPromotionRightAfterAVoterHasRebooted(t *testing.T) {
+	for seed := range uint64(4) {
+		Play(t, Setup{Hosts: 4, Groups: 1, Seed: seed}, func(w *World) {
+			leader := w.awaitLeader()
+			learner := w.learner()
+			w.Move("g1", leader)
+			w.Delay([]*Host{learner}, []*Host{leader}, 5*time.Millisecond)
+			w.Sleep(5*time.Second + time.Duration(seed)*50*time.Millisecond)
+
+			rebooted := w.Hosts(leader, learner)[0]
+			rebooted.PowerOff()
+			rebooted.Start()
+			w.Within(settleTimeout, "the voter is back", func() bool { return hasLease(rebooted) })
+			mustCall(leader, api.RoleRequest{Node: learner.Name, Role: "voter"})
+			w.stays("g1", leader, 5*time.Second)
+		})
+	}
+}
