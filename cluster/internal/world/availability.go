@@ -88,7 +88,9 @@ func (w *World) startAvailabilityCheck() {
 	w.history.lastFault = time.Time{}
 	w.history.leasesExpireAt = time.Time{}
 	for _, h := range w.hosts {
-		h.faults = hostHistory{member: h.faults.member, clusterID: h.faults.clusterID, isUp: h.faults.isUp}
+		h.faults = hostHistory{
+			member: h.faults.member, clusterID: h.faults.clusterID, isUp: h.faults.isUp, hasSavedGrants: h.faults.hasSavedGrants,
+		}
 	}
 	for _, ip := range w.addresses() {
 		g := w.groupHistory(ip)

@@ -51,6 +51,7 @@ type hostHistory struct {
 	amnesiaAt      time.Time // the voter lost track of its grants, by a boot, a suspension or a recovery
 	waitsUntil     time.Time // the end of the longest lease that the voter may have granted before that
 	unregisteredAt time.Time // the node's own log did not name its process
+	hasSavedGrants bool      // a process of this boot has registered, and so leaves its grants to the next one
 
 	outdatedSince time.Time // since when the node has not known the current voters; zero while it does
 	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
@@ -167,6 +168,13 @@ func (w *World) isUndisturbed() bool {
 	return !slices.ContainsFunc(w.hosts, func(h *Host) bool { return time.Since(w.apartAt(h, w.Hosts(h))) <= checkInterval })
 }
 
+// isAnotherHostDisturbed reports whether a host other than h is down, or cut off from some host.
+func (w *World) isAnotherHostDisturbed(h *Host) bool {
+	return slices.ContainsFunc(w.Hosts(h), func(other *Host) bool {
+		return time.Since(latest(other.faults.downAt, w.cutAt(other, w.hosts))) <= checkInterval
+	})
+}
+
 // removesWithoutHandover reports whether the removal of a node begins between two states, although that node has not
 // handed over its groups as `vipctl leave` does. The voters ignore it from then on, so its lease has to expire.
 func (w *World) removesWithoutHandover(before, after *state.State) bool {
@@ -191,7 +199,14 @@ func (h *Host) sampleFaults(now time.Time) {
 	isRecovered := status.member != nil && history.clusterID != "" && status.member.Identity.ClusterID != history.clusterID
 	mark(&history.amnesiaAt, isRecovered)
 	mark(&history.endedAt, status.member != history.member && history.member != nil)
-	mark(&history.startedAt, status.member != history.member && status.member != nil)
+	hasStarted := status.member != history.member && status.member != nil
+	mark(&history.startedAt, hasStarted)
+	mark(&history.amnesiaAt, hasStarted && !history.hasSavedGrants)
+	history.hasSavedGrants = history.hasSavedGrants || status.registered
+	// The return of a daemon ends a fault. Alone it costs nothing, but it can prolong a failover that another fault causes.
+	if hasStarted && h.world.isAnotherHostDisturbed(h) {
+		h.world.allowFailover()
+	}
 	history.member = status.member
 	if status.member != nil {
 		history.clusterID = status.member.Identity.ClusterID

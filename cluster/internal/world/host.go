@@ -109,6 +109,7 @@ func (h *Host) Start() {
 	}
 	if h.runtimeStore == nil || h.lostData {
 		h.faults.amnesiaAt = time.Now()
+		h.faults.hasSavedGrants = false
 	}
 	w.mu.Unlock()
 	w.background.Go(p.trackMember)
