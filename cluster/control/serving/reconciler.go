@@ -139,6 +139,8 @@ type Reconciler struct {
 	handovers  *handovers
 	retries    int       // consecutive steps in which the kernel refused an address
 	restoredAt time.Time // when an address that another program had removed was last put back
+	// suspended has the groups that were backing off from a failed prepare script in the previous step.
+	suspended map[string]bool
 
 	takeovers *takeoverTracker
 	scripts   *scriptRuns
@@ -289,6 +291,11 @@ func (r *Reconciler) step() (settled bool) {
 
 	o := r.observe(cluster)
 	o.withheld = withheld
+	// The node claims a group by its own report, which has to learn that a backoff has ended.
+	if !maps.Equal(o.suspended, r.suspended) {
+		r.suspended = o.suspended
+		r.opts.StatusChanged.Notify()
+	}
 	if r.services.update(cluster, r.Active().Groups) {
 		r.opts.StatusChanged.Notify()
 	}

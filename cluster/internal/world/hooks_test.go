@@ -175,6 +175,31 @@ func TestFailedPrepareYieldsToNextNode(t *testing.T) {
 	})
 }
 
+// The only host that can hold a group tries again as soon as its backoff has ended.
+func TestPrepareIsRetriedWhenTheBackoffEnds(t *testing.T) {
+	for phase := range 3 {
+		Play(t, pairWithWitness, func(w *World) {
+			holder := w.Holder("g1")
+			var runs atomic.Int32
+			w.Install("/prepare", func(_ context.Context, h *Host) error {
+				if h != holder && runs.Add(1) == 1 {
+					return errors.New("no database")
+				}
+				return nil
+			})
+			group := groupsOf(w.setup)[0]
+			group.Preempt = false
+			group.Prepare = &state.Hook{Path: "/prepare", Timeout: time.Minute}
+			w.apply(holder, group)
+			w.Sleep(5*time.Second + time.Duration(phase)*loop.Tick/3)
+
+			holder.Stop()
+			w.Within(commandTimeout, "the script has failed", func() bool { return runs.Load() == 1 })
+			w.awaitTakeover("g1", holder, 2250*time.Millisecond)
+		})
+	}
+}
+
 // A preferred host that returns while another one is preparing waits for the end of that script.
 func TestPreparingHolderIsNotPreempted(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
