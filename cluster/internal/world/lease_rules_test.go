@@ -203,3 +203,21 @@ func TestUncommittedRestartHold(t *testing.T) {
 		w.Sleep(2 * commandTimeout)
 	})
 }
+
+// A holder gives up an address a little before its grants expire. That head start shrinks with the lease, or it would
+// exceed what a slow voter's renewals leave.
+func TestSlowVoterAfterTheLeaseWasShortened(t *testing.T) {
+	for phase := range 5 {
+		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+			holder := w.awaitLeader()
+			w.Move("g1", holder)
+			rebooting, slow := w.Hosts(holder)[0], w.Hosts(holder)[1]
+			w.Delay([]*Host{slow}, []*Host{holder}, 40*time.Millisecond)
+			w.Sleep(5*time.Second + time.Duration(phase)*20*time.Millisecond)
+			setProfile(w, holder, state.Fast)
+			rebooting.PowerOff()
+			rebooting.Start()
+			w.stays("g1", holder, 3*time.Second)
+		})
+	}
+}
