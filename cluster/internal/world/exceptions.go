@@ -79,6 +79,9 @@ func (w *World) excuseFor(g *groupHistory) excuse {
 	for _, h := range w.hosts {
 		first = shortest(first, w.hostExcuse(h, g))
 		blocked = longest(blocked, w.restartHoldExcuse(h, g))
+		if g.hosts[h].isAssigned {
+			blocked = longest(blocked, w.waitingQuorumExcuse(h))
+		}
 		if h == g.holder || g.hosts[h].outOfLineAt.Before(h.faults.reloadingAt) {
 			blocked = longest(blocked, firewallReload.after(h.faults.reloadingAt, 0))
 		}
@@ -115,6 +118,21 @@ func (w *World) restartHoldExcuse(h *Host, g *groupHistory) excuse {
 		end = earliest(end, w.hostExcuse(h, g).until)
 	}
 	return excuse{diedDuringHold, end}
+}
+
+// waitingQuorumExcuse returns until when every quorum that a host reaches has a voter in its startup wait. Such a host has
+// a lease, so it keeps what the other voters have granted to it.
+func (w *World) waitingQuorumExcuse(h *Host) excuse {
+	var waits []excuse
+	for _, quorum := range w.history.quorums {
+		if w.apartAt(h, quorum).Before(time.Now()) {
+			waits = append(waits, excuse{startupWait, latestOf(quorum, func(f *hostHistory) time.Time { return f.waitsUntil })})
+		}
+	}
+	if len(waits) == 0 {
+		return excuse{}
+	}
+	return shortest(waits...)
 }
 
 // hostExcuse returns until when a host cannot be expected to take a group.

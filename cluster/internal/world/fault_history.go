@@ -255,7 +255,9 @@ func (h *Host) sampleFaults(now time.Time) {
 func (h *Host) sampleStartupWait(status memberStatus) {
 	history := &h.faults
 	if time.Since(latest(history.unregisteredAt, history.amnesiaAt)) <= 2*statusInterval {
-		history.waitsUntil = latest(history.waitsUntil, history.amnesiaAt.Add(h.world.grantTime(status.maxLease)))
+		// The node may pass through the newest state between two readings of its status.
+		maxLease := max(status.maxLease, h.world.history.view.MaxLeaseInUse())
+		history.waitsUntil = latest(history.waitsUntil, history.amnesiaAt.Add(h.world.grantTime(maxLease)))
 	}
 }
 

@@ -86,6 +86,11 @@ func (k processKernel) Probe(
 		w.network.probedAt[conflictProbe{k.host, ip}] = began
 		w.groupHistory(ip).probedAt = began
 	}
+	for _, g := range w.groups {
+		if g.hosts[k.host].isAssigned {
+			g.probedAt = began // Its own probe has to wait for this one.
+		}
+	}
 	w.mu.Unlock()
 	select {
 	case <-time.After(probeTime):
