@@ -454,8 +454,9 @@ func (c *Client) handleResponse(now Instant, r RenewResponse) {
 		return // naming the previous session again would end the current one and its grants
 	default:
 		// The voter has ended the session or has restarted, so it may have granted the addresses to others. That
-		// holds even if the lease is valid by this clock, which stands still while a virtual machine is paused.
-		if p.session != 0 {
+		// holds even if the lease is valid by this clock, which stands still while a virtual machine is paused. A voter
+		// whose grants have expired has no part in the carried ones.
+		if now.Before(p.expiry) {
 			c.dropCarriedGrants()
 		}
 		c.resetSession(p, r.Session, r.Number)

@@ -121,3 +121,21 @@ func TestPromotionRightAfterAVoterHasRebooted(t *testing.T) {
 		})
 	}
 }
+
+// The same goes for a voter whose session has expired during a partition.
+func TestPromotionRightAfterAVoterWasCutOff(t *testing.T) {
+	for seed := range uint64(4) {
+		Play(t, Setup{Hosts: 4, Groups: 1, Seed: seed}, func(w *World) {
+			leader := w.awaitLeader()
+			learner := w.learner()
+			w.Move("g1", leader)
+			w.Delay([]*Host{learner}, []*Host{leader}, 5*time.Millisecond)
+			repair := w.CutPath(leader, w.Hosts(leader, learner)[0])
+			w.Sleep(5*time.Second + time.Duration(seed)*50*time.Millisecond)
+
+			repair()
+			mustCall(leader, api.RoleRequest{Node: learner.Name, Role: "voter"})
+			w.stays("g1", leader, 5*time.Second)
+		})
+	}
+}
