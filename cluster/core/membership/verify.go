@@ -48,7 +48,8 @@ type Query struct {
 
 // QueryResponse is what a member knows about a node. Its configuration may be outdated.
 type QueryResponse struct {
-	// Present says whether the node is in the member's Raft configuration.
+	// Present says whether the node is in the member's newest Raft configuration, or votes in its committed one. A removal
+	// that is not committed may be lost, and the others then need the node's vote.
 	Present bool `json:"present"`
 	// Config is the index of that configuration if the node is absent. A node with a newer one ignores the absence.
 	Config uint64 `json:"config,omitempty"`
@@ -89,7 +90,7 @@ func (v *Verifier) HandleQuery(_ context.Context, q Query) (QueryResponse, error
 		return QueryResponse{}, err // what this node remembers belongs to another history
 	}
 	response := QueryResponse{
-		Present:   servers[q.Node] != "",
+		Present:   servers[q.Node] != "" || v.Raft.View().Votes(q.Node),
 		Disk:      v.Progress.DiskBefore(q.Node, q.Incarnation),
 		Committed: v.Raft.Committed(),
 	}

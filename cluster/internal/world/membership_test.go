@@ -181,6 +181,31 @@ func TestOneOfTwoVotersLeaves(t *testing.T) {
 	}
 }
 
+// The leader's disk fails as it writes the removal of the only other voter. That voter must keep its data until the
+// removal is committed, because the leader needs its vote to be elected again.
+func TestLeaveWaitsUntilTheRemovalIsCommitted(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		crashAndRestart(w.Hosts()...)
+		leader := w.awaitLeader() // A new leader waits for one lease before it changes the voters.
+		leaving := w.Hosts(leader)[0]
+		w.Sleep(200 * time.Millisecond)
+
+		left := w.inBackground(func() {
+			if _, err := callWithin(settleTimeout, leaving, api.LeaveRequest{}); err != nil {
+				w.Fail("leave: %v", err)
+			}
+		})
+		w.Sleep(300 * time.Millisecond)
+		leader.FullDisk(true)
+		w.Sleep(3 * time.Second)
+		leader.FullDisk(false)
+		<-left
+		w.Within(settleTimeout, "the remaining host commits a command", func() bool {
+			return try(leader, api.SpecRequest{Consistent: true})
+		})
+	})
+}
+
 // A leaving host is still writing an earlier entry when the leader removes it, so Raft never sends it the removal.
 func TestHostWithSlowDiskLeaves(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
