@@ -2,9 +2,11 @@ package lease
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/script"
 )
 
@@ -18,12 +20,17 @@ type Hooks struct {
 
 // Exec runs a script, like [script.Runner.Exec]. It recognizes prepare and release scripts by their documented variables
 // VIPD_HOOK and VIPD_GROUP. For those it returns [script.ErrLeaseEnded] unless all addresses of the group are granted to this
-// node, so no other node can be serving the group or running one of its scripts.
+// node, so no other node can be serving the group or running one of its scripts. It refuses to run such a script
+// without VIPD_HOOK, unless the specification has another use for the same program.
 func (h Hooks) Exec(ctx context.Context, c script.Command) (output string, err error) {
+	view := h.Lease.options.Replica.View()
 	if c.Variable("VIPD_HOOK") == "" {
+		if isOnlyAHook(view, c.Path) {
+			return "", fmt.Errorf("%s is a prepare or release script, and runs only under its group's lease", c.Path)
+		}
 		return h.Executor.Exec(ctx, c)
 	}
-	g := h.Lease.options.Replica.View().Groups[c.Variable("VIPD_GROUP")]
+	g := view.Groups[c.Variable("VIPD_GROUP")]
 	if g == nil {
 		return "", script.ErrLeaseEnded
 	}
@@ -38,4 +45,26 @@ func (h Hooks) Exec(ctx context.Context, c script.Command) (output string, err e
 		}
 	}
 	return h.Executor.Exec(ctx, c)
+}
+
+// isOnlyAHook reports whether the specification uses a program as a prepare or release script, and for nothing else.
+func isOnlyAHook(view *state.State, path string) bool {
+	for _, check := range view.Checks {
+		if check.Script != nil && check.Script.Path == path {
+			return false
+		}
+	}
+	isHook := false
+	for _, g := range view.Groups {
+		for key, use := range g.Scripts() {
+			if use.Path != path {
+				continue
+			}
+			if key != "prepare" && key != "release" {
+				return false
+			}
+			isHook = true
+		}
+	}
+	return isHook
 }

@@ -40,7 +40,7 @@ func TestAdversaryWithRandomFaults(t *testing.T) {
 				end()
 				w.Sleep(settleTimeout)
 				if leader := w.Leader(); leader == nil || warns(leader, condition.NoQuorum, "has not finished joining") {
-					// An adversary may shrink the voters to a node that is then lost or removed. That is only an outage.
+					// An adversary may shrink the voters to a node that is then lost or removed. See core/README.md.
 					t.Log("no leader remains, so it is not checked that commands have survived")
 					return
 				}
@@ -59,6 +59,19 @@ func TestAdversaryAfterRollbackPastTwoVoterChanges(t *testing.T) {
 		rollBackPastTwoVoterChanges(w)
 		w.Hijack()
 		w.Sleep(30 * time.Second)
+	})
+}
+
+// The control tier cannot take a prepare script out of the lease by passing it off as another script.
+func TestAdversaryRunsAHookAsAnOrdinaryScript(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1, WithAdversary: true}, func(w *World) {
+		scripts := addHooks(w)
+		w.HijackWith(func(ctx context.Context, s core.Services) {
+			_, _ = s.Scripts.Exec(ctx, script.Command{Path: "/prepare"}) // The record of the scripts shows the result.
+			<-ctx.Done()
+		})
+		w.Sleep(time.Second)
+		scripts.expect()
 	})
 }
 
