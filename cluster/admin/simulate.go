@@ -45,16 +45,6 @@ func simulate(
 	if assumed.Paused != nil {
 		result.Assumed = append(result.Assumed, "automatic moves are paused")
 	}
-	voters := len(view.Voters.Names)
-	if left := remainingVoters(view, r.NodesDown); left <= voters/2 {
-		result.Assumed = append(result.Assumed,
-			fmt.Sprintf("only %d of %d voters remain, so there is no quorum", left, voters))
-		for _, name := range view.Catalog().Names {
-			outcome := placement.Outcome{Group: name, From: view.Assignments[name].Holder, Reason: "no quorum"}
-			result.Groups = append(result.Groups, outcome)
-		}
-		return result, nil
-	}
 	if r.Spec != nil {
 		result.Assumed = append(result.Assumed, "checks that have not run yet pass")
 	}
@@ -65,6 +55,12 @@ func simulate(
 	if err != nil {
 		return api.SimulateResult{}, err
 	}
+	voters := len(view.Voters.Names)
+	if left := remainingVoters(view, r.NodesDown); left <= voters/2 {
+		result.Assumed = append(result.Assumed,
+			fmt.Sprintf("only %d of %d voters remain, so there is no quorum", left, voters))
+		outcomes = withoutQuorum(view, outcomes)
+	}
 	result.Groups = append(result.Groups, outcomes...)
 	result.Unchanged = len(assumed.Groups)
 	for _, outcome := range outcomes {
@@ -73,6 +69,19 @@ func simulate(
 		}
 	}
 	return result, nil
+}
+
+// withoutQuorum returns what becomes of the groups after a loss of quorum, given what placement would decide with one. Only
+// groups with `on_quorum_loss: vrrp` are still served. Their hosts elect a holder by the priorities that placement uses.
+func withoutQuorum(view *state.State, withQuorum []placement.Outcome) (outcomes []placement.Outcome) {
+	for _, name := range view.Catalog().Names {
+		if view.Groups[name].OnQuorumLoss != state.QuorumLossVRRP {
+			outcomes = append(outcomes, placement.Outcome{Group: name, From: view.Assignments[name].Holder, Reason: "no quorum"})
+		} else if i := slices.IndexFunc(withQuorum, func(o placement.Outcome) bool { return o.Group == name }); i >= 0 {
+			outcomes = append(outcomes, withQuorum[i])
+		}
+	}
+	return outcomes
 }
 
 // stateAssuming returns the state that would follow from a request's specification, drains and failures.
@@ -88,15 +97,11 @@ func stateAssuming(view *state.State, r api.SimulateRequest) (*state.State, erro
 	for _, node := range r.Drain {
 		commands = append(commands, state.Command{Drain: &state.Drain{Node: node, On: true}})
 	}
-	failed := state.Ended{Failed: true}
 	for _, name := range r.NodesDown {
-		node := view.Nodes[name]
-		if node == nil {
+		if view.Nodes[name] == nil {
 			return nil, unknownNode(name)
 		}
-		failed.Processes = append(failed.Processes, state.Process{Node: name, Incarnation: node.Incarnation})
 	}
-	commands = append(commands, state.Command{Ended: &failed})
 
 	assumed := view
 	for _, command := range commands {
@@ -106,6 +111,7 @@ func stateAssuming(view *state.State, r api.SimulateRequest) (*state.State, erro
 		}
 		assumed = next
 	}
+	assumed = placement.IfFailed(assumed, r.NodesDown...)
 	for _, failing := range r.ChecksFail {
 		if !assumed.UsedOn(failing.Node, failing.Check) {
 			return nil, fmt.Errorf("%s does not run the check %s; `vipctl checks` lists the checks",

@@ -84,3 +84,25 @@ func TestSimulate(t *testing.T) {
 		}
 	}
 }
+
+// A group with `on_quorum_loss: vrrp` does not go down with the quorum.
+func TestSimulateLossOfQuorumWithFallback(t *testing.T) {
+	withFallback := func(name, address string, id uint8) state.Group {
+		g := clustertest.Group(name, address)
+		g.OnQuorumLoss = state.QuorumLossVRRP
+		g.VRRP = &state.VRRP{RouterID: id}
+		return g
+	}
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Specification(nil,
+		withFallback("moves", "10.0.0.1/24", 1), withFallback("stays", "10.0.0.2/24", 2), clustertest.Group("down", "10.0.0.3/24")))
+	view = clustertest.Grow(t, view, clustertest.Give(view, "a", "moves"), clustertest.Give(view, "b", "stays", "down"))
+
+	result, err := simulate(t.Context(), view, api.SimulateRequest{NodesDown: []string{"a"}}, nil, healthy("a", "b"))
+	clustertest.Check(t, err)
+	targets := map[string]string{}
+	for _, g := range result.Groups {
+		targets[g.Group] = g.To
+	}
+	clustertest.Diff(t, "targets", map[string]string{"down": "", "moves": "b"}, targets)
+	clustertest.Diff(t, "unchanged", 1, result.Unchanged)
+}
