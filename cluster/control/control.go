@@ -5,9 +5,9 @@
 //	                                                                      | grants
 //	                                              addresses, hooks, VRRP <+
 //
-// The worst that a bug in this tier can cause is an outage, because it reaches the core only through [core.Services]. Each
-// step of a component reads one immutable [health.Cluster]. The tier does not import the status tier, and works without
-// it; an [Observer] is merely told what happens.
+// The worst that a bug in this tier can cause is an outage, because it reaches the core only through [core.Services]; the
+// core's README lists the limits of that claim. Each step of a component reads one immutable [health.Cluster]. The tier does
+// not import the status tier, and works without it; an [Observer] is merely told what happens.
 package control
 
 import (

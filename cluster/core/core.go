@@ -1,5 +1,6 @@
 // Package core decides who may serve. It is the tier on which safety depends: a bug here can cause split brain or lose a
 // command, and a bug anywhere else cannot. README.md has the safety argument, and names the code for each step.
+// It also lists what lies outside that boundary.
 //
 // A [Core] opens the storage, the network, Raft and the lease, and runs them. It reads the Raft log, lease messages, the
 // progress of its peers and the clock. It reads no health report, and it imports neither the control nor the status

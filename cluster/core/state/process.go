@@ -19,8 +19,8 @@ type Process struct {
 	Incarnation string `json:"incarnation"`
 }
 
-// Started registers a process as the daemon of a member. Placement assigns groups only to registered processes, but
-// leases do not depend on registration.
+// Started registers a process as the daemon of a member. Placement assigns groups only to registered processes, and a
+// voter that has booted grants nothing before it is registered. A node can hold a lease without being registered.
 type Started struct {
 	Process
 	DataDirID string `json:"data_dir_id"`
