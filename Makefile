@@ -137,7 +137,7 @@ FOR ?= 10m
 SEED ?= 0
 FUZZTIME ?= 30s
 
-SEARCH := ^Test(RandomFaults|InterruptedCommands|AdversaryWithRandomFaults|PredictionsComeTrue)$$
+SEARCH := ^Test(RandomFaults|InterruptedCommands|AdversaryWithRandomFaults|PredictionsComeTrue|StatusMatchesReality)$$
 
 search: overlay ## play new random seeds in the simulator for FOR (10m) in each search, starting from SEED if set
 	$(SIMULATE) -count=1 -timeout 0 -run '$(SEARCH)' -world.for=$(FOR) -world.seed=$(SEED)

@@ -17,4 +17,4 @@ jobs:
     timeout-minutes: 180
     steps:
     - uses: actions/checkout@v6
-    - run: sudo CI=true make search FOR=35m # for each of four searches
+    - run: sudo CI=true make search FOR=30m # for each of five searches

@@ -120,8 +120,14 @@ func (p predictions) checkDrill() {
 	for _, g := range plan.Groups {
 		predicted[g.Name] = g.Afterwards
 	}
-	if result, err := drillAt(at); err != nil || !result.Passed {
+	result, err := drillAt(at)
+	if err != nil || !result.Passed {
 		p.Fail("drill: %+v, %v", result, err)
+	}
+	for i, g := range plan.Groups {
+		if actual := result.Groups[i].Holder; actual != g.Successor {
+			p.Fail("drill said that %s would take %s over, but %s did", g.Successor, g.Name, actual)
+		}
 	}
 	p.expect("drill", predicted)
 }

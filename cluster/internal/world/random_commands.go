@@ -224,6 +224,9 @@ func (o *operator) recoverFromLostEntries() {
 		if newest == nil {
 			continue
 		}
+		w.Within(settleTimeout, newest.Name+" notices that its disk works", func() bool {
+			return !warns(newest, condition.DiskFailed, "The disk of "+newest.Name)
+		})
 		mustCall(newest, api.RecoverRequest{Yes: true, DownFor: time.Minute})
 		o.hasRemovedANode.Store(true)
 		o.removed[newest] = false // An earlier removal of it may have been refused.
