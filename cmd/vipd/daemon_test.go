@@ -17,6 +17,7 @@ import (
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/trust"
 	"vipd/e2e/need"
+	"vipd/e2e/poll"
 	"vipd/storage"
 )
 
@@ -77,17 +78,10 @@ func (d *testDaemon) await(t *testing.T, what string, holds func(api.Status) boo
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	for {
+	poll.Within(t, waitTimeout, what, func() bool {
 		status, err := api.Call(ctx, d.client, api.StatusRequest{})
-		if err == nil && holds(status) {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("waited %v until %s; last seen: %+v, %v", waitTimeout, what, status, err)
-		case <-time.After(time.Millisecond):
-		}
-	}
+		return err == nil && holds(status)
+	})
 }
 
 // The program that reads the log through a pipe may exit (`vipd 2>&1 | logger`). The daemon continues.

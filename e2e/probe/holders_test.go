@@ -25,8 +25,8 @@ func TestTwoHolders(t *testing.T) {
 		add1(t, l.Hosts[2], vip)
 		await(t, p, vip, "node3")
 		until(t, p, vip, "a split brain", func(a *AddressReport) bool { return len(a.SplitBrains) > 0 })
-		removed := time.Now()
 		del(t, l.Hosts[0], vip)
+		removed := time.Now()
 		pause(100 * time.Millisecond)
 		a := stop(t, p, vip)
 		// There are several only if the prober stalled for longer than the window.

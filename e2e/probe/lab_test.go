@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"vipd/e2e/lab"
+	"vipd/e2e/poll"
 )
 
 var (
@@ -80,15 +81,10 @@ func await(t *testing.T, p *Probe, a netip.Addr, host string) {
 // until waits until the report for an address satisfies enough.
 func until(t *testing.T, p *Probe, a netip.Addr, what string, enough func(*AddressReport) bool) {
 	t.Helper()
-	for late := time.Now().Add(waitTimeout); ; pause(10 * time.Millisecond) {
+	poll.Until(t, what, func() bool {
 		r := p.Report()
-		if enough(r.Address(a)) {
-			return
-		}
-		if time.Now().After(late) {
-			t.Fatalf("not within %v: %s; %+v", waitTimeout, what, r.Address(a))
-		}
-	}
+		return enough(r.Address(a))
+	})
 }
 
 // moved returns the outage during the move from node1 to node2. On a busy machine, that need not be the longest one.

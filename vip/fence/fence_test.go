@@ -71,9 +71,12 @@ func TestFenceShutsByItself(t *testing.T) {
 	})
 	check(t, f.Pass(vips))
 	poll.Until(t, "fence shuts", func() bool {
-		start := clock.Now()
+		isOver := clock.Now() > end
+		if isOver {
+			awaitTick(t, end)
+		}
 		got := p.replies(vips...)
-		if len(got) > 0 && start > end {
+		if len(got) > 0 && isOver {
 			t.Fatalf("replies %q after the deadline", got)
 		}
 		return len(got) == 0

@@ -78,7 +78,7 @@ func TestExtendAfterShortStall(t *testing.T) {
 		return f.Extend(end)
 	})
 	// If the first attempt counted, the fence would stay open for half the lease after the end.
-	until(end + int64(50*time.Millisecond))()
+	awaitTick(t, end)
 	wantReplies(t, p, "after the end", nil, vips...)
 }
 
@@ -90,7 +90,7 @@ func TestExtendAfterLongStall(t *testing.T) {
 	first := f.openBriefly(t)
 	check(t, f.Pass(vips))
 
-	clock.arm(1, until(first+int64(50*time.Millisecond)))
+	clock.arm(1, func() { awaitTick(t, first) })
 	if err := f.Extend(after(waitTimeout)); !errors.Is(err, ErrShut) {
 		t.Errorf("Extend stalled beyond the lease: %v, want ErrShut", err)
 	}
@@ -103,8 +103,10 @@ func TestStaleWriteDoesNotCount(t *testing.T) {
 	p := l.prober(t)
 	clock := &stallingClock{}
 	f := l.create(t, Options{Now: clock.now})
-	first := f.openBriefly(t)
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Pass(vips))
+	first := after(2 * time.Second) // The write below has to begin before then.
+	check(t, f.Extend(first))
 
 	written := make(chan struct{})
 	resume := make(chan struct{})
@@ -114,8 +116,12 @@ func TestStaleWriteDoesNotCount(t *testing.T) {
 		check(t, nstest.Join(l.host))
 		extended <- f.Extend(after(waitTimeout))
 	}()
-	<-written
-	until(first + int64(50*time.Millisecond))()
+	select {
+	case <-written:
+	case err := <-extended:
+		t.Fatalf("Extend returned before it had written the timers: %v", err)
+	}
+	awaitTick(t, first)
 	wantReplies(t, p, "an extension is written but not confirmed", nil, vips...)
 	close(resume)
 	if err := <-extended; !errors.Is(err, ErrShut) {

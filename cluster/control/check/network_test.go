@@ -15,6 +15,7 @@ import (
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/script"
 	"vipd/e2e/need"
+	"vipd/e2e/poll"
 )
 
 // connectPeer moves the test into a new network namespace, whose eth0 has only a link-local address. The peer at the
@@ -59,12 +60,7 @@ func connectPeer(t *testing.T) {
 // awaitOK repeats a check until it passes. Neither the carrier nor an IPv6 address is available immediately.
 func awaitOK(t *testing.T, run func() outcome) {
 	t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	for o := run(); !o.OK; o = run() {
-		if time.Now().After(deadline) {
-			t.Fatalf("the check never passed: %+v", o)
-		}
-	}
+	poll.Until(t, "the check passes", func() bool { return run().OK })
 }
 
 func must[T any](value T, err error) func(*testing.T) T {

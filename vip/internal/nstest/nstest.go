@@ -6,12 +6,12 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 
 	"vipd/e2e/need"
+	"vipd/e2e/poll"
 )
 
 // Enter moves the calling goroutine into a fresh network namespace until the test ends. Other goroutines call Join to
@@ -66,14 +66,10 @@ func Veth(t testing.TB, a, b string) {
 // AwaitCarrier waits until an interface transmits. For a moment after getting its carrier, it silently drops frames.
 func AwaitCarrier(t testing.TB, name string) {
 	t.Helper()
-	var state string
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
-		state = IP(t, "link show dev "+name)
-		if strings.Contains(state, "state UP") && !strings.Contains(state, "qdisc noop ") {
-			return
-		}
-	}
-	t.Fatalf("no carrier: %s", state)
+	poll.Until(t, name+" transmits", func() bool {
+		state := IP(t, "link show dev "+name)
+		return strings.Contains(state, "state UP") && !strings.Contains(state, "qdisc noop ")
+	})
 }
 
 // IP runs ip(8) in the namespace and returns what it printed.
