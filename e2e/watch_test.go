@@ -122,13 +122,14 @@ func (w *watch) checkDowntime(addr netip.Addr, since time.Time, limit time.Durat
 		w.checkUninterrupted(addr, since)
 		return 0
 	}
-	var longest time.Duration
+	var longest, stalled time.Duration
 	for _, outage := range w.probe.Outages(addr, since) {
 		longest = max(longest, outage.Duration-outage.Stalled)
+		stalled = max(stalled, outage.Stalled)
 	}
 	_, withoutTCP, err := w.tcp.Failures(w.Wait(), addr, since)
 	w.Must(err)
-	if withoutTCP > limit {
+	if withoutTCP-stalled > limit {
 		w.Errorf("connections to %s failed for %v, want at most %v", addr, withoutTCP, limit)
 	}
 	if longest > limit {

@@ -271,7 +271,9 @@ func (s *scenario) upgradeHolder() {
 		grep -q 'rack: a' /etc/vipd/vipd.yaml
 		[ /proc/$(systemctl show -P MainPID vipd)/exe -ef /usr/sbin/vipd ]`)
 	w.awaitHolder("host1")
-	w.checkDowntime(before, maxPlannedDowntime)
+	if lost := w.Lost(virtual, before); lost > 0 {
+		s.Errorf("%d pings were lost, want none", lost)
+	}
 	if r := w.Report(); len(r.Address(virtual).Changes) > 0 {
 		s.Errorf("the VIP moved: %+v", r.Address(virtual).Changes)
 	}

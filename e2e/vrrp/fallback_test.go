@@ -142,11 +142,7 @@ func TestHolderSurvivesQuorumLoss(t *testing.T) {
 	}
 	s.awaitFallback(holder, "MASTER")
 	w.awaitServed(holder.Host.Name)
-	downtime := w.longestOutage(at)
-	t.Logf("longest downtime: %v", downtime)
-	if downtime > 100*time.Millisecond+slack {
-		t.Errorf("the address was down for %v", downtime)
-	}
+	w.checkUninterrupted("the other voters are killed", at)
 }
 
 // Either host of a pair without a witness can run alone, as with keepalived. The holder continues without downtime, and
@@ -174,7 +170,7 @@ func TestPairFallback(t *testing.T) {
 	s.Must(other.Kill())
 	s.awaitFallback(holder, "MASTER")
 	w.awaitServed(holder.Host.Name)
-	checkDowntime("the standby is killed", at, 100*time.Millisecond)
+	w.checkUninterrupted("the standby is killed", at)
 
 	at = time.Now()
 	s.Must(other.Restart(s.Wait()))
@@ -182,7 +178,7 @@ func TestPairFallback(t *testing.T) {
 	s.Must(holder.AwaitLease(s.Wait()))
 	s.awaitState("MASTER")
 	w.awaitServed("")
-	checkDowntime("the standby is back", at, 100*time.Millisecond)
+	w.checkUninterrupted("the standby is back", at)
 
 	at = time.Now()
 	w.healOverlap = 500 * time.Millisecond // VRRP needs time to elect one of the two masters.
@@ -370,4 +366,12 @@ func (w *watch) longestOutage(from time.Time) (longest time.Duration) {
 		longest = max(longest, outage.Duration-outage.Stalled)
 	}
 	return longest
+}
+
+// checkUninterrupted checks that no ping has been lost since an event.
+func (w *watch) checkUninterrupted(event string, since time.Time) {
+	w.Helper()
+	if lost := w.probe.Lost(w.addrs[0], since); lost > 0 {
+		w.Errorf("%s: %d pings were lost, want none", event, lost)
+	}
 }

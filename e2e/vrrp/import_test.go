@@ -119,7 +119,7 @@ func TestImportedTutorial(t *testing.T) {
 
 	m.watchClient()
 	m.awaitServedBy(first)
-	m.step("nginx is killed on node1", noDowntimeLimit, func() {
+	m.step("nginx is killed on node1", plannedMoveLimit, func() {
 		at := time.Now()
 		services[0].kill()
 		m.Must(m.AwaitGroup(m.Wait(), "VI_1", "moves away from node1", func(g api.GroupStatus) bool {
@@ -139,7 +139,7 @@ func TestImportedTutorial(t *testing.T) {
 		"node1  80        eligible  check chk_nginx fails: -20") {
 		t.Errorf("vipctl why lacks the failed check:\n%s", text)
 	}
-	m.step("nginx is started on node1", noDowntimeLimit, func() {
+	m.step("nginx is started on node1", plannedMoveLimit, func() {
 		services[0].start()
 		m.awaitServedBy(first)
 	})

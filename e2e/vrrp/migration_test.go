@@ -71,7 +71,7 @@ func startMigration(t *testing.T, files ...string) *migrator {
 	}
 	m.watchClient()
 	m.awaitServedBy(m.Nodes[0])
-	m.step("convert", noDowntimeLimit, func() {
+	m.step("convert", 0, func() {
 		m.specs = filepath.Join(m.Nodes[1].Host.Dir, "vips.yaml")
 		report := filepath.Join(m.Nodes[1].Host.Dir, "report.txt")
 		m.vipctl(m.Nodes[1], "", "import", "--node", "node1="+m.pair[0].path("conf"),
@@ -112,7 +112,7 @@ func (m *migrator) watchClient() {
 	})
 }
 
-// step runs do, and checks that it caused no split brain and no downtime above limit.
+// step runs do, and checks that it caused no split brain and no downtime above limit. A limit of 0 allows no lost ping.
 func (m *migrator) step(what string, limit time.Duration, do func()) {
 	m.Helper()
 	at := time.Now()
@@ -123,6 +123,12 @@ func (m *migrator) step(what string, limit time.Duration, do func()) {
 		if d.Until.After(at) && d.Until.Sub(d.At) > overlapLimit {
 			m.Errorf("%s: split brain between %s and %s for %v", what, d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At))
 		}
+	}
+	if limit == 0 {
+		if lost := m.client.Lost(flavours[0].addr(), at); lost > 0 {
+			m.Errorf("%s: %d pings were lost, want none", what, lost)
+		}
+		return
 	}
 	var longest time.Duration
 	for _, outage := range m.client.Outages(flavours[0].addr(), at) {
@@ -142,8 +148,8 @@ func (m *migrator) awaitServedBy(n *harness.Node) {
 
 // The longest downtime or overlap that a step may cause on a busy machine.
 const (
-	// noDowntimeLimit is for steps that should cause no downtime.
-	noDowntimeLimit = 300 * time.Millisecond
+	// plannedMoveLimit is for steps that move the address within the cluster.
+	plannedMoveLimit = 300 * time.Millisecond
 	// resignLimit is the skew time of VRRP version 2 at priority 90, which a clean handover from keepalived takes.
 	resignLimit = 166*time.Second/256 + slack
 	// overlapLimit is how long a preempting keepalived may serve the address before the cluster has received its advert.
@@ -153,7 +159,7 @@ const (
 func (m *migrator) replaceBackup() {
 	m.Helper()
 	web2 := m.Nodes[1]
-	m.step("replace the backup", noDowntimeLimit, func() {
+	m.step("replace the backup", 0, func() {
 		m.pair[1].stop()
 		m.vipctl(web2, "", "init")
 		m.vipctl(web2, "", "apply", "-f", m.specs)
@@ -180,7 +186,7 @@ func (m *migrator) join(n *harness.Node) {
 
 func (m *migrator) addThird() {
 	m.Helper()
-	m.step("add the third host", noDowntimeLimit, func() { m.join(m.Nodes[2]) })
+	m.step("add the third host", 0, func() { m.join(m.Nodes[2]) })
 }
 
 func (m *migrator) replaceMaster() {
@@ -196,7 +202,7 @@ func (m *migrator) replaceMaster() {
 func (m *migrator) disableVRRP() {
 	m.Helper()
 	web3 := m.Nodes[2]
-	m.step("disable VRRP", noDowntimeLimit, func() {
+	m.step("disable VRRP", 0, func() {
 		var kept []string
 		for line := range strings.Lines(m.vipctl(web3, "", "get")) {
 			if !strings.HasPrefix(line, "  vrrp:") {
@@ -214,7 +220,7 @@ func (m *migrator) disableVRRP() {
 // forgetKeepalived tries to add the first host while keepalived still runs there.
 func (m *migrator) forgetKeepalived() {
 	m.Helper()
-	m.step("forget to stop keepalived", noDowntimeLimit, func() {
+	m.step("forget to stop keepalived", 0, func() {
 		web1 := m.Nodes[0]
 		token := strings.TrimSpace(m.vipctl(m.Nodes[1], "", "token"))
 		if _, err := api.Call(m.Wait(), web1.Client, api.JoinRequest{Token: token}); err == nil ||
@@ -243,7 +249,7 @@ func TestLongUnicastMigration(t *testing.T) {
 	web3 := m.Nodes[2]
 	m.replaceBackup()
 	m.addThird()
-	m.step("drain web2, and undrain it", noDowntimeLimit, func() {
+	m.step("drain web2, and undrain it", 0, func() {
 		m.vipctl(web2, "", "drain", "node2", "--force")
 		m.Must(m.AwaitGroup(m.Wait(), "VI_1", "is left to keepalived",
 			func(g api.GroupStatus) bool { return g.Holder == "" }))
@@ -253,7 +259,7 @@ func TestLongUnicastMigration(t *testing.T) {
 		m.awaitKeepalivedMaster()
 	})
 	m.replaceMaster()
-	m.step("drain web1 and web2", noDowntimeLimit, func() {
+	m.step("drain web1 and web2", plannedMoveLimit, func() {
 		m.vipctl(web1, "", "drain", "node1")
 		m.awaitServedBy(web2)
 		m.vipctl(web2, "", "drain", "node2")

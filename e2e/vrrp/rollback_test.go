@@ -28,7 +28,7 @@ func TestLongMigrationAndRollback(t *testing.T) {
 			web2 := m.Nodes[1]
 			web3 := m.Nodes[2]
 			m.replaceBackup()
-			m.step("roll back step 2", noDowntimeLimit, func() { m.leave(1, "--force") })
+			m.step("roll back step 2", 0, func() { m.leave(1, "--force") })
 			m.replaceBackup()
 			m.addThird()
 			m.forgetKeepalived()
@@ -36,17 +36,17 @@ func TestLongMigrationAndRollback(t *testing.T) {
 			m.disableVRRP()
 			// Wait three advert intervals, so that the new router cannot continue from its predecessor.
 			time.Sleep(3 * time.Second)
-			m.step("roll back step 5", noDowntimeLimit, func() {
+			m.step("roll back step 5", plannedMoveLimit, func() {
 				m.vipctl(web2, "", "apply", "-f", m.specs)
 				m.awaitServedBy(web1)
 			})
-			m.step("roll back step 4", noDowntimeLimit, func() {
+			m.step("roll back step 4", plannedMoveLimit, func() {
 				m.leave(0)
 				m.pair[0].awaitLog("Entering MASTER STATE", 1)
 				m.awaitServedBy(web1)
 				m.awaitKeepalivedMaster()
 			})
-			m.step("roll back step 3", noDowntimeLimit, func() {
+			m.step("roll back step 3", 0, func() {
 				m.vipctl(web3, "", "leave")
 				m.leave(1, "--force")
 			})
@@ -76,12 +76,12 @@ func TestLongMigrationWithReboots(t *testing.T) {
 	web2 := m.Nodes[1]
 	web3 := m.Nodes[2]
 	m.replaceBackup()
-	m.step("web2 reboots", noDowntimeLimit, func() {
+	m.step("web2 reboots", 0, func() {
 		m.reboot(web2)
 		m.awaitKeepalivedMaster()
 	})
 	m.addThird()
-	m.step("web3 and web2 reboot", noDowntimeLimit, func() {
+	m.step("web3 and web2 reboot", 0, func() {
 		m.reboot(web3)
 		m.reboot(web2)
 		m.awaitKeepalivedMaster()
@@ -91,7 +91,7 @@ func TestLongMigrationWithReboots(t *testing.T) {
 		m.reboot(web1)
 		m.awaitServedBy(web1)
 	})
-	m.step("web2 reboots, and keepalived was not disabled there", noDowntimeLimit, func() {
+	m.step("web2 reboots, and keepalived was not disabled there", 0, func() {
 		m.reboot(web2)
 		m.pair[1].start(m.files[1])
 		m.Must(m.AwaitHealthy(m.Wait()))

@@ -127,6 +127,7 @@ func TestFlood(t *testing.T) {
 	holder, err := s.Holder(s.Wait(), "web")
 	s.Must(err)
 	p := watch(s)
+	began := time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	var flood sync.WaitGroup
@@ -153,10 +154,9 @@ func TestFlood(t *testing.T) {
 	for n := range counts {
 		total += n
 	}
-	outage := longest(s, p)
-	t.Logf("%d responses in 5 s; longest outage %v", total, outage.Duration)
-	if outage.Duration-outage.Stalled > 100*time.Millisecond {
-		t.Errorf("downtime = %v, want at most 100ms", outage.Duration)
+	s.Must(p.Await(s.Wait(), virtual, ""))
+	if lost := p.Lost(virtual, began); lost > 0 {
+		t.Errorf("%d pings were lost during %d responses, want none", lost, total)
 	}
 	if now, err := s.Holder(s.Wait(), "web"); err != nil || now != holder {
 		t.Errorf("the group moved to %v: %v", now, err)
