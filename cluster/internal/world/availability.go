@@ -239,8 +239,8 @@ func (w *World) followPlace(h *Host, g *groupHistory) {
 	if view == nil || place < 0 {
 		own.outOfLineAt = now
 	}
-	if h.faults.restartHold.to.Before(now) {
-		return
+	if h.faults.restartHold.to.Before(now) && h.faults.reloadingAt.Before(now) {
+		return // Only those two exceptions need the following, which is expensive.
 	}
 	isAhead := func(other *Host) bool {
 		otherPlace := own.assignment.Place(other.Name)

@@ -75,14 +75,18 @@ func (w *World) isIndispensableAndRolledBack(h *Host) bool {
 func (w *World) newestLogWithoutLostEntries(rolledBack *Host) *Host {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	newest := rolledBack
+	newest := w.hosts[0]
+	if slices.Contains(w.fullNodes(), rolledBack) {
+		newest = rolledBack
+	}
 	for _, h := range w.hosts {
 		status := h.memberStatus()
 		hasLostEntries := !rolledBack.faults.longestLog.IsNewer(status.logEnd)
 		if status.member == nil || (hasLostEntries && w.history.view.Votes(h.Name)) {
 			return nil
 		}
-		if status.logEnd.IsNewer(newest.memberStatus().logEnd) {
+		isWitness := !slices.Contains(w.fullNodes(), h) // A host that recovers fetches the witness's log if that is newer.
+		if !isWitness && status.logEnd.IsNewer(newest.memberStatus().logEnd) {
 			newest = h
 		}
 	}

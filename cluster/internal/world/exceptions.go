@@ -82,7 +82,7 @@ func (w *World) excuseFor(g *groupHistory) excuse {
 		if g.hosts[h].isAssigned {
 			blocked = longest(blocked, w.waitingQuorumExcuse(h))
 		}
-		if h == g.holder || g.hosts[h].outOfLineAt.Before(h.faults.reloadingAt) {
+		if h == g.holder || !g.hosts[h].firstInLineAt.Before(g.servedAt) {
 			blocked = longest(blocked, firewallReload.after(h.faults.reloadingAt, 0))
 		}
 	}

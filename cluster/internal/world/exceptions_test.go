@@ -222,6 +222,9 @@ func TestNoExceptionApplies(t *testing.T) {
 		"another node's restart-hold": func(w *World) {
 			restartHold(w, lastInLine(w), time.Minute)
 		},
+		"a firewall reload on the last standby": func(w *World) {
+			w.inBackground(func() { lastInLine(w).ReloadFirewall(recoveryTime) })
+		},
 	}
 	for name, circumstance := range circumstances {
 		t.Run("an outage with "+name, func(t *testing.T) {

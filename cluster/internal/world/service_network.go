@@ -84,12 +84,9 @@ func (k processKernel) Probe(
 	w.mu.Lock()
 	for _, ip := range ips {
 		w.network.probedAt[conflictProbe{k.host, ip}] = began
-		w.groupHistory(ip).probedAt = began
 	}
-	for _, g := range w.groups {
-		if g.hosts[k.host].isAssigned {
-			g.probedAt = began // Its own probe has to wait for this one.
-		}
+	for _, ip := range w.addresses() {
+		w.groupHistory(ip).probedAt = began // An address that is granted to the host next has to wait for this probe.
 	}
 	w.mu.Unlock()
 	select {
