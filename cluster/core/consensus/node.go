@@ -100,7 +100,8 @@ func New(o Options) (*Node, error) {
 func (n *Node) Start() error {
 	n.transport.listen()
 	n.goroutines.Go(n.transport.dispatch)
-	r, err := newRaft(n.config(), n.fsm, n.log, n.options.Stable, n.options.Snapshots, n.transport)
+	stores := &guardedStores{LogStore: n.log, StableStore: n.options.Stable, checkVote: n.checkUnopposedVote}
+	r, err := newRaft(n.config(), n.fsm, stores, n.options.Snapshots, n.transport)
 	if err != nil {
 		n.transport.cancel()
 		n.transport.Close()
@@ -113,6 +114,18 @@ func (n *Node) Start() error {
 	n.goroutines.Go(n.publishElections)
 	n.goroutines.Go(n.announceCommits)
 	n.goroutines.Go(n.stopOnDiskFailure)
+	return nil
+}
+
+// checkUnopposedVote returns an error if this node is the only voter that it knows of, and must not elect itself. Such an
+// election sends no request, so the transport cannot prevent it.
+func (n *Node) checkUnopposedVote(term uint64) error {
+	if n.raft() == nil {
+		return errMayNotCampaign
+	}
+	if slices.Equal(n.VoterNames(), []string{n.options.Name}) && !n.mayLeadAlone(term) {
+		return errMayNotCampaign
+	}
 	return nil
 }
 

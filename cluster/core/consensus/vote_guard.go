@@ -108,6 +108,19 @@ func (g *VoteGuard) MayVote(candidate LogPosition) bool {
 	return g.complete && freshTerm && !g.remembered.IsNewer(candidate)
 }
 
+// mayLeadAlone reports whether this node may elect itself in a term, if its log says that it is the only voter. The only
+// voter has every committed entry, so a peer that knows of a newer one proves that the log is outdated.
+func (g *VoteGuard) mayLeadAlone(term uint64) bool {
+	own := g.log.lastPersisted()
+	own.CurrentTerm = term
+	if !g.MayVote(own) {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return !g.remembered.IsNewer(own)
+}
+
 // IsAdmitted reports whether this node's log has a member with its name and data directory. It is false on a node that is
 // joining, until that node has received its own admission.
 func (g *VoteGuard) IsAdmitted() bool {

@@ -220,6 +220,43 @@ func TestRollbackPastTwoVoterChanges(t *testing.T) {
 	})
 }
 
+// The leader is rolled back to a time when it was the only voter, so it needs no other vote to be elected. It must neither
+// serve beside the holder nor replace the newer log of the others.
+func TestRollbackToBeingTheOnlyVoter(t *testing.T) {
+	need.Time(t)
+	for seed := range uint64(4) {
+		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
+			leader := w.awaitLeader()
+			others := w.Hosts(leader)
+			w.Move("g1", leader)
+			setRoles := func(role string) {
+				for _, h := range others {
+					mustCall(leader, api.RoleRequest{Node: h.Name, Role: role})
+				}
+				w.Sleep(5 * time.Second)
+			}
+			setRoles("learner")
+			backup := leader.Snapshot()
+			setRoles("voter")
+			w.Move("g1", others[0])
+			mustCall(leader, api.DrainRequest{Node: others[1].Name, On: true})
+
+			if seed%2 == 1 {
+				crashAndRestart(others...) // They forget what the leader has reported about its disk.
+				w.Sleep(10 * time.Second)
+			}
+			holder := w.Holder("g1")
+			leader.RollBack(backup)
+			w.stays("g1", holder, 30*time.Second)
+			w.Rejoined()
+			w.SameState()
+			if !nodeStatus(leader, others[1]).Drained {
+				w.Fail("an acknowledged command was lost")
+			}
+		})
+	}
+}
+
 // rollBackPastTwoVoterChanges leaves five hosts partitioned, and both sides with a majority of the voters that they know.
 // The holder of g1 is on the side that is right.
 func rollBackPastTwoVoterChanges(w *World) (holder *Host, repair func()) {
