@@ -200,11 +200,13 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.amnesiaAt, isRecovered)
 	mark(&history.endedAt, status.member != history.member && history.member != nil)
 	hasStarted := status.member != history.member && status.member != nil
+	hadCrashed := history.crashedAt.After(history.startedAt)
 	mark(&history.startedAt, hasStarted)
 	mark(&history.amnesiaAt, hasStarted && !history.hasSavedGrants)
 	history.hasSavedGrants = history.hasSavedGrants || status.registered
-	// The return of a daemon ends a fault. Alone it costs nothing, but it can prolong a failover that another fault causes.
-	if hasStarted && h.world.isAnotherHostDisturbed(h) {
+	// The return of a daemon ends a fault. A clean restart alone costs nothing, but it can prolong a failover that another
+	// fault causes.
+	if hasStarted && (hadCrashed || h.world.isAnotherHostDisturbed(h)) {
 		h.world.allowFailover()
 	}
 	history.member = status.member
