@@ -123,10 +123,22 @@ func (n *Node) checkUnopposedVote(term uint64) error {
 	if n.raft() == nil {
 		return errMayNotCampaign
 	}
-	if slices.Equal(n.VoterNames(), []string{n.options.Name}) && !n.mayLeadAlone(term) {
+	self := n.log.lastPersisted()
+	self.CurrentTerm = term
+	if n.IsOnlyVoter() && !n.MayVote(self) {
 		return errMayNotCampaign
 	}
 	return nil
+}
+
+// IsOnlyVoter reports whether the newest configuration in the log has no other voter than this node.
+func (n *Node) IsOnlyVoter() bool { return slices.Equal(n.VoterNames(), []string{n.options.Name}) }
+
+// CompareLog checks this disk against the end of a peer's log; see [VoteGuard.RolledBack] for the result.
+func (n *Node) CompareLog(peerLog LogPosition) {
+	if n.IsOnlyVoter() {
+		n.compareAsOnlyVoter(peerLog)
+	}
 }
 
 // Close stops Raft and waits for its goroutines.

@@ -39,10 +39,27 @@ func (g *VoteGuard) Compare(dataDirID string, reported, committed LogPosition) {
 	defer g.mu.Unlock()
 	g.remembered = Newest(Newest(g.remembered, committed), reported)
 	if dataDirID == g.dataDirID && g.atOpen.HasLost(reported) {
-		g.rollback = fmt.Errorf("this node's disk was rolled back, for example to a snapshot or backup: "+
-			"it has entry %d in term %d but once had entry %d in term %d; the node does not vote until it has caught up",
-			g.atOpen.Index, g.atOpen.CurrentTerm, reported.Index, reported.CurrentTerm)
+		g.rollback = rollbackError(g.atOpen, reported)
 	}
+}
+
+// compareAsOnlyVoter checks this disk against the end of a peer's log. The only voter writes every entry before any other
+// node does, so a newer log proves a rollback even if the peer has restarted and remembers nothing else.
+func (g *VoteGuard) compareAsOnlyVoter(peerLog LogPosition) {
+	own := g.log.lastPersisted()
+	if !g.IsAdmitted() || !peerLog.IsNewer(own) {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.remembered = Newest(g.remembered, peerLog)
+	g.rollback = rollbackError(own, peerLog)
+}
+
+func rollbackError(now, earlier LogPosition) error {
+	return fmt.Errorf("this node's disk was rolled back, for example to a snapshot or backup: "+
+		"it has entry %d in term %d but once had entry %d in term %d; the node does not vote until it has caught up",
+		now.Index, now.CurrentTerm, earlier.Index, earlier.CurrentTerm)
 }
 
 // SetVerified records that the peers were asked. complete says whether enough voters responded to rule out that
@@ -106,19 +123,6 @@ func (g *VoteGuard) MayVote(candidate LogPosition) bool {
 	}
 	freshTerm := candidate.CurrentTerm > g.remembered.CurrentTerm
 	return g.complete && freshTerm && !g.remembered.IsNewer(candidate)
-}
-
-// mayLeadAlone reports whether this node may elect itself in a term, if its log says that it is the only voter. The only
-// voter has every committed entry, so a peer that knows of a newer one proves that the log is outdated.
-func (g *VoteGuard) mayLeadAlone(term uint64) bool {
-	own := g.log.lastPersisted()
-	own.CurrentTerm = term
-	if !g.MayVote(own) {
-		return false
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return !g.remembered.IsNewer(own)
 }
 
 // IsAdmitted reports whether this node's log has a member with its name and data directory. It is false on a node that is

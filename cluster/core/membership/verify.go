@@ -57,6 +57,8 @@ type QueryResponse struct {
 	Disk progress.Disk `json:"disk,omitzero"`
 	// Committed is the last entry that the member knows to be committed.
 	Committed consensus.LogPosition `json:"committed,omitzero"`
+	// LogEnd is the last entry in the member's log.
+	LogEnd consensus.LogPosition `json:"log_end,omitzero"`
 	// DataDirID and Address belong to the member with the node's name. They are empty if there is none.
 	DataDirID string `json:"data_dir_id,omitempty"`
 	Address   string `json:"address,omitempty"`
@@ -93,6 +95,7 @@ func (v *Verifier) HandleQuery(_ context.Context, q Query) (QueryResponse, error
 		Present:   servers[q.Node] != "" || v.Raft.View().Votes(q.Node),
 		Disk:      v.Progress.DiskBefore(q.Node, q.Incarnation),
 		Committed: v.Raft.Committed(),
+		LogEnd:    v.Raft.LastPersisted(),
 	}
 	if !response.Present {
 		response.Config = v.Raft.NewestConfig()
@@ -115,7 +118,11 @@ func (v *Verifier) VerifyAtStartup(ctx context.Context) error {
 	deadline := time.Now().Add(verifyTimeout)
 	voters := v.findMembersInLog()
 	removed, pending := v.query(ctx, startupQueryTimeout, samplePeers(v.Peers.List(), voters))
-	for !enoughResponded(voters, v.Self.Node, pending) && time.Now().Before(deadline) && loop.Sleep(ctx, startupRetry) {
+	needsMore := func() bool {
+		// To the only voter, any peer may be the one that knows of later voters.
+		return !enoughResponded(voters, v.Self.Node, pending) || (v.Raft.IsOnlyVoter() && len(pending) > 0)
+	}
+	for needsMore() && time.Now().Before(deadline) && loop.Sleep(ctx, startupRetry) {
 		var absent bool
 		absent, pending = v.query(ctx, startupQueryTimeout, pending)
 		removed = removed || absent
@@ -214,6 +221,7 @@ func (v *Verifier) query(
 		responded[peer.Name] = peer.Name != ""
 		removed = removed || v.provesRemoval(response)
 		v.Raft.Compare(response.Disk.DataDirID, response.Disk.End, response.Committed)
+		v.Raft.CompareLog(response.LogEnd)
 		if err := v.Raft.ConfirmCommitted(response.Committed); err != nil {
 			v.Log.Warn("cannot apply the committed entries", "error", err)
 		}

@@ -224,7 +224,7 @@ func TestRollbackPastTwoVoterChanges(t *testing.T) {
 // serve beside the holder nor replace the newer log of the others.
 func TestRollbackToBeingTheOnlyVoter(t *testing.T) {
 	need.Time(t)
-	for seed := range uint64(4) {
+	for seed := range uint64(6) {
 		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
 			leader := w.awaitLeader()
 			others := w.Hosts(leader)
@@ -241,13 +241,22 @@ func TestRollbackToBeingTheOnlyVoter(t *testing.T) {
 			w.Move("g1", others[0])
 			mustCall(leader, api.DrainRequest{Node: others[1].Name, On: true})
 
-			if seed%2 == 1 {
-				crashAndRestart(others...) // They forget what the leader has reported about its disk.
-				w.Sleep(10 * time.Second)
+			switch seed % 3 {
+			case 0:
+				leader.RollBack(backup)
+				w.stays("g1", others[0], 30*time.Second)
+			case 1: // The first query fails.
+				repair := w.BlockTCP(leader)
+				leader.RollBack(backup)
+				w.stays("g1", others[0], 700*time.Millisecond)
+				repair()
+				w.stays("g1", others[0], 30*time.Second)
+			case 2: // The others have forgotten what the leader reported about its disk.
+				leader.PowerOff()
+				crashAndRestart(others...)
+				leader.RollBack(backup)
+				w.Sleep(30 * time.Second)
 			}
-			holder := w.Holder("g1")
-			leader.RollBack(backup)
-			w.stays("g1", holder, 30*time.Second)
 			w.Rejoined()
 			w.SameState()
 			if !nodeStatus(leader, others[1]).Drained {
