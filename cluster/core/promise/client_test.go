@@ -2,6 +2,7 @@ package promise
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 )
@@ -208,6 +209,21 @@ func TestRenewalFollowsTheGrantsThatExpireFirst(t *testing.T) {
 		if !c.addresses[x1].held {
 			t.Fatal("the client has given up its address, although all voters respond")
 		}
+	}
+}
+
+// A retained address is revoked when its grants expire. The fence has a single deadline, so the grant of another address
+// would otherwise open it for both.
+func TestRetainDoesNotProlongAGrant(t *testing.T) {
+	voter, now := started("n0")
+	c := NewClient(7, 0, fast)
+	exchange(now, c, voter, VotersCommitted{1, []string{"n0"}})
+	exchange(now, c, voter, Want{Address: x1, Generation: 1, Retain: true})
+	if !c.addresses[x1].held {
+		t.Fatal("the client has not acquired the address")
+	}
+	if actions := c.Step(now.Add(fast.Lease), Tick{}); !slices.Contains(actions, ClientAction(Revoke{x1})) {
+		t.Errorf("actions at the end of the lease = %v, want a revocation", actions)
 	}
 }
 

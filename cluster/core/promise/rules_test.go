@@ -99,7 +99,7 @@ var omissions = []omission{
 		"PromiseDuration(state.Timing.Lease)", "PromiseDuration(state.MaxLease)", saving, regexp.MustCompile("prolongs")},
 	{"a retained address is revoked when its grants expire", "client.go",
 		"!a.removing && keepBeyond.Before(expiry)", "!a.removing && (a.want.Retain || keepBeyond.Before(expiry))",
-		"EveryOrder/the_holder_retains", splitBrain},
+		"RetainDoesNotProlongAGrant", failed},
 	{"the disk covers every lease", "voter.go",
 		"lease := min(r.Lease, v.maxLease)", "lease := r.Lease", lease, splitBrain},
 	{"a shortened lease is reported", "voter.go",
