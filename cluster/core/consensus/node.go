@@ -131,8 +131,11 @@ func (n *Node) checkUnopposedVote(term uint64) error {
 	return nil
 }
 
-// IsOnlyVoter reports whether the newest configuration in the log has no other voter than this node.
-func (n *Node) IsOnlyVoter() bool { return slices.Equal(n.VoterNames(), []string{n.options.Name}) }
+// IsOnlyVoter reports whether the newest configuration in the log has no other voter than this node. It returns false
+// before [Node.Start].
+func (n *Node) IsOnlyVoter() bool {
+	return n.raft() != nil && slices.Equal(n.VoterNames(), []string{n.options.Name})
+}
 
 // CompareLog checks this disk against the end of a peer's log; see [VoteGuard.RolledBack] for the result.
 func (n *Node) CompareLog(peerLog LogPosition) {
