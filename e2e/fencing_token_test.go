@@ -35,7 +35,6 @@ func TestMasterScriptDoesNotWaitForRaft(t *testing.T) {
 	s.awaitHealthy()
 	leader := s.leader()
 	survivors := s.Except(leader)
-	successor := survivors[0]
 
 	bin, err := harness.Binaries(s.Wait())
 	s.Must(err)
@@ -49,16 +48,26 @@ echo $VIPD_SERIAL >$VIPD_NODE.serial
 echo $token >$VIPD_NODE.token`, dir, bin, tokenRecipe(t)))
 
 	g := harness.Group("web", web4.String()+"/24")
-	g.Priorities = map[string]int{leader.Name: 120, successor.Name: 110}
+	g.Priorities = map[string]int{leader.Name: 120, survivors[0].Name: 110}
 	g.Notify = &state.Notify{Master: &state.ScriptCheck{Path: dir + "/master"}, Timeout: 10 * time.Minute}
 	s.apply(g)
 	oldToken := s.awaitNumber(filepath.Join(dir, leader.Name+".token"))
-	s.awaitSuccessors("web", successor, survivors[1])
+	s.awaitSuccessors("web", survivors...)
 
 	for _, n := range survivors {
 		s.Must(n.Host.Command(s.Wait(), "nft", blockRaft).Run())
 	}
 	s.Must(leader.Kill())
+	// Successors claim a new address only after one lease, so either of them may be the first.
+	var successor *harness.Node
+	s.Await("notify.master starts on a survivor", func(context.Context) (err error) {
+		for _, successor = range survivors {
+			if _, err = os.Stat(filepath.Join(dir, successor.Name+".serial")); err == nil {
+				break
+			}
+		}
+		return err
+	})
 	if serial := s.awaitNumber(filepath.Join(dir, successor.Name+".serial")); serial != 0 {
 		t.Errorf("VIPD_SERIAL is %d, although the cluster cannot have recorded the failover", serial)
 	}
