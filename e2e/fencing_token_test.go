@@ -49,6 +49,7 @@ echo $token >$VIPD_NODE.token`, dir, bin, tokenRecipe(t)))
 
 	g := harness.Group("web", web4.String()+"/24")
 	g.Priorities = map[string]int{leader.Name: 120, survivors[0].Name: 110}
+	g.Preempt = false
 	g.Notify = &state.Notify{Master: &state.ScriptCheck{Path: dir + "/master"}, Timeout: 10 * time.Minute}
 	s.apply(g)
 	oldToken := s.awaitNumber(filepath.Join(dir, leader.Name+".token"))
