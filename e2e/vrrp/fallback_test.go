@@ -190,7 +190,10 @@ func TestPairFallback(t *testing.T) {
 	s.awaitFallback(holder, "")
 	s.awaitFallback(other, "")
 	w.awaitServed("")
-	checkDowntime("the standby was cut off", at, 100*time.Millisecond)
+	// The standby's announcement may pass right after the repair. Clients that follow it return to the holder within one
+	// advert interval of the election.
+	const advertInterval = 100 * time.Millisecond
+	checkDowntime("the standby was cut off", at, advertInterval+100*time.Millisecond)
 
 	holder = s.holder()
 	other = s.Except(holder)[0]
