@@ -87,8 +87,13 @@ func checkDrill(in status.Input, current api.Status, g api.GroupStatus) error {
 	case current.Conditions.Has(condition.DiskHung, g.Holder), current.Conditions.Has(condition.DiskFailed, g.Holder):
 		return fmt.Errorf("the disk of %s does not work, so that node would not learn of the drill in time", g.Holder)
 	}
-	if outages := describeOutages(status.OutagesWithout(in, g.Holder, status.Drill)); outages != "" {
+	if outages := describeOutages(status.OutagesWithout(in, g.Holder, status.Crash)); outages != "" {
 		return fmt.Errorf("without %s, %s; `vipctl status` shows what to repair", g.Holder, outages)
+	}
+	if in.State.Votes(g.Holder) && current.FaultTolerance.SpareVoters < 1 {
+		// The node keeps voting during a drill, so the drill would pass without testing what a crash would need.
+		return fmt.Errorf("without %s the remaining nodes %s, and a drill cannot rehearse the VRRP fallback",
+			g.Holder, status.NoQuorum)
 	}
 	return nil
 }

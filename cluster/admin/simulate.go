@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/control/check"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
 )
@@ -56,7 +57,7 @@ func simulate(
 		return api.SimulateResult{}, err
 	}
 	voters := len(view.Voters.Names)
-	if left := remainingVoters(view, r.NodesDown); left <= voters/2 {
+	if left := remainingVoters(view, r.NodesDown); left < promise.Quorum(voters) {
 		result.Assumed = append(result.Assumed,
 			fmt.Sprintf("only %d of %d voters remain, so there is no quorum", left, voters))
 		outcomes = withoutQuorum(view, outcomes)
@@ -75,7 +76,7 @@ func simulate(
 // groups with `on_quorum_loss: vrrp` are still served. Their hosts elect a holder by the priorities that placement uses.
 func withoutQuorum(view *state.State, withQuorum []placement.Outcome) (outcomes []placement.Outcome) {
 	for _, name := range view.Catalog().Names {
-		if view.Groups[name].OnQuorumLoss != state.QuorumLossVRRP {
+		if !view.Groups[name].FallsBack() {
 			outcomes = append(outcomes, placement.Outcome{Group: name, From: view.Assignments[name].Holder, Reason: "no quorum"})
 		} else if i := slices.IndexFunc(withQuorum, func(o placement.Outcome) bool { return o.Group == name }); i >= 0 {
 			outcomes = append(outcomes, withQuorum[i])

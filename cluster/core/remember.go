@@ -55,7 +55,7 @@ func (c *Core) appliedEntry(view *state.State) storage.Entry {
 
 func hasFallback(view *state.State) bool {
 	for _, g := range view.Catalog().VRRP {
-		if g.OnQuorumLoss == state.QuorumLossVRRP {
+		if g.FallsBack() {
 			return true
 		}
 	}

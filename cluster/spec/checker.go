@@ -76,7 +76,7 @@ func (c *checker) group(path string, g *state.Group) {
 	c.linkLocal(path, g)
 	c.groupChecks(path, g)
 	c.placement(path, g)
-	if g.OnQuorumLoss == state.QuorumLossVRRP && g.VRRP == nil {
+	if g.FallsBack() && g.VRRP == nil {
 		c.doc.Add(path+".on_quorum_loss", "all 255 virtual router IDs are in use",
 			"choose one for this group with `vrrp: {virtual_router_id: 51}`, or write `on_quorum_loss: release`")
 	}

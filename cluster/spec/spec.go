@@ -79,7 +79,7 @@ func addFallbackRouters(groups []state.Group) {
 	}
 	for i := range groups {
 		g := &groups[i]
-		if g.OnQuorumLoss != state.QuorumLossVRRP || g.VRRP != nil || len(g.Addresses) == 0 || len(taken) > math.MaxUint8 {
+		if !g.FallsBack() || g.VRRP != nil || len(g.Addresses) == 0 || len(taken) > math.MaxUint8 {
 			continue
 		}
 		first := g.Addresses[0].Prefix.Addr()

@@ -50,7 +50,7 @@ func (c *cluster) conditionsWith(tolerance *api.FaultTolerance) condition.List {
 			list = append(list, condition.OfNode(condition.SinglePointOfFailure, outage.Node, detail).StartedAt(since))
 		}
 	}
-	list = slices.DeleteFunc(list, c.isCausedByDrill)
+	list = c.labelDrill(list)
 	list.Sort()
 	return list
 }
@@ -92,23 +92,6 @@ func (c *cluster) followsFromAbsence(problem condition.Condition, node string) b
 
 // electionTime is how long an election may take before the lack of a leader is a problem of its own.
 const electionTime = 12 * time.Second
-
-// isCausedByDrill reports whether a condition merely describes the failure that a drill rehearses.
-func (c *cluster) isCausedByDrill(problem condition.Condition) bool {
-	if c.State == nil || c.State.Drill == nil {
-		return false
-	}
-	switch problem.Code {
-	case condition.NodeFailed, condition.NodeWithoutLease:
-		return c.State.Drill.Rehearses(problem.Node)
-	case condition.GroupUnverified: // The silent node may be the only one that can probe the new holder.
-		return c.nodes[c.State.Drill.Node] != api.Alive && slices.Contains(c.State.Drill.Groups, problem.Subject)
-	case condition.UDPBlocked, condition.SinglePointOfFailure:
-		return true // These have no single culprit, and show again a few seconds later if they have another cause.
-	default:
-		return false
-	}
-}
 
 // startOf returns when a condition began, or when the local node first noticed it.
 func (c *cluster) startOf(problem condition.Condition) time.Time {
@@ -204,9 +187,6 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 	}
 	if node.Drained {
 		add(condition.NodeDrained, "")
-	}
-	if c.State.Drill.Rehearses(name) {
-		add(condition.Drill, "")
 	}
 	if node.ExtendedLease != 0 && c.nodes[name] != api.Restarting {
 		add(condition.RestartHold, fmt.Sprintf("for up to %v", node.ExtendedLease))

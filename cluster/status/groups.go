@@ -98,8 +98,7 @@ func (c *cluster) reportedHolder(g *group) string {
 		_, runsRouter := report.Routers[name]
 		waitsForScript := report.Scripts[name] != "" // a virtual router is already MASTER during the prepare script
 		hasGroup := report.Holds[name] != 0 || runsRouter && !waitsForScript
-		// The peers miss the renewals of a node in a drill before its lease has run out.
-		mayHaveLease := c.nodes[node] != api.NoLease || (c.State.Drill.Rehearses(node) && !report.NoLease)
+		mayHaveLease := c.nodes[node] != api.NoLease || (c.servedWhileSilent(node) > 0 && !report.NoLease)
 		return hasGroup && c.isReporting(node) && mayHaveLease
 	}
 	if has(g.assignment.Holder) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/promise"
 )
 
 // Liveness returns the state of one member.
@@ -89,7 +90,7 @@ func (c *cluster) reachesQuorum(node string) bool {
 			reached++
 		}
 	}
-	return reached > len(voters)/2
+	return reached >= promise.Quorum(len(voters))
 }
 
 func (c *cluster) nodeStatuses() []api.NodeStatus {

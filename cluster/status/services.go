@@ -5,7 +5,6 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/control/check"
-	"vipd/cluster/core/state"
 )
 
 // Services is the part of a snapshot from which the history measures downtime.
@@ -63,9 +62,8 @@ func (s Services) SinceLastSuccess(group, node string) (since time.Duration, isO
 	reportAge := c.Peers[node].ReportAge
 
 	since = c.silenceOf(node)
-	if c.State.Drill.Rehearses(node) {
-		// The network works, so the node serves until its fence closes.
-		return max(since-servedAfterRenewal(profile), 0), false
+	if served := c.servedWhileSilent(node); served > 0 {
+		return max(since-served, 0), false
 	}
 	if report.Holds[group] == 0 {
 		since = max(since, reportAge+profile.Renew) // A report can take that long to be composed and to arrive.
@@ -111,9 +109,4 @@ func (c *cluster) clientsFailingFor(g *group) (longest time.Duration) {
 		longest = max(longest, g.service.Client.FailingFor)
 	}
 	return max(longest, g.service.Own.FailingFor)
-}
-
-// servedAfterRenewal returns for how long a fence stays open after the last renewal, at least.
-func servedAfterRenewal(profile state.Profile) time.Duration {
-	return profile.FailoverTime() - profile.FencedGap() - profile.Margin
 }

@@ -124,8 +124,8 @@ func Take(in Input) api.Status {
 	}
 	s.Conditions = c.conditionsWith(s.FaultTolerance)
 	s.Health = c.level(s.Conditions)
+	s.Summary = c.summary(s.Conditions, s.FaultTolerance)
 	s.Conditions = c.fold(s.Conditions)
-	s.Summary = c.summary(s.FaultTolerance)
 	return s
 }
 

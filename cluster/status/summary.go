@@ -26,7 +26,7 @@ func (c *cluster) level(conditions condition.List) api.Level {
 
 // summary states the condition of the cluster: first which nodes have failed, then whether clients are served, and then
 // whether they would be after a further failure.
-func (c *cluster) summary(tolerance *api.FaultTolerance) string {
+func (c *cluster) summary(conditions condition.List, tolerance *api.FaultTolerance) string {
 	self := c.Local.Name
 	switch {
 	case c.Local.Cluster == "":
@@ -45,13 +45,12 @@ func (c *cluster) summary(tolerance *api.FaultTolerance) string {
 		return "The cluster is running, but has no groups yet."
 	}
 	var sentences []string
-	drill := c.State.Drill
-	if failed := slices.DeleteFunc(c.nodesIn(api.Failed), drill.Rehearses); len(failed) > 0 {
+	if failed := nodesWith(conditions, condition.NodeFailed); len(failed) > 0 {
 		sentences = append(sentences, condition.Enumerate(failed)+plural(failed, " has", " have")+" failed.")
 	}
 	sentences = append(sentences, c.serviceSentences()...)
-	if drill != nil {
-		sentences = append(sentences, "A drill is rehearsing the failure of "+drill.Node+".")
+	if rehearsed := nodesWith(conditions, condition.Drill); len(rehearsed) > 0 {
+		sentences = append(sentences, "A drill is rehearsing the failure of "+rehearsed[0]+".")
 	} else if sentence := toleranceSentence(tolerance); sentence != "" {
 		sentences = append(sentences, sentence)
 	}
@@ -153,8 +152,15 @@ func (c *cluster) groupsIn(state api.GroupState) []string {
 	return slices.DeleteFunc(slices.Clone(c.groupNames), func(name string) bool { return c.groups[name].state != state })
 }
 
-func (c *cluster) nodesIn(state api.NodeState) []string {
-	return slices.DeleteFunc(slices.Clone(c.nodeNames), func(name string) bool { return c.nodes[name] != state })
+// nodesWith returns the nodes that have a condition, sorted.
+func nodesWith(conditions condition.List, code condition.Code) (nodes []string) {
+	for _, problem := range conditions {
+		if problem.Code == code {
+			nodes = append(nodes, problem.Node)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
 }
 
 func plural(names []string, one, several string) string {

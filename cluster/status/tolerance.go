@@ -7,6 +7,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 )
 
@@ -16,8 +17,6 @@ type Loss int
 const (
 	// Crash means that the node stops without warning. It still counts as a voter.
 	Crash Loss = iota
-	// Drill is like Crash, but the services on the node keep running, so no other node takes over their roles.
-	Drill
 	// Drain means that the node hands over its groups, and is then stopped for maintenance.
 	Drain
 	// Removal means that the node hands over its groups and is no longer a voter.
@@ -41,7 +40,7 @@ func (c *cluster) faultTolerance(groups []string) *api.FaultTolerance {
 		return nil
 	}
 	voters := c.State.Voters.Names
-	tolerance := &api.FaultTolerance{SpareVoters: -(len(voters)/2 + 1)}
+	tolerance := &api.FaultTolerance{SpareVoters: -promise.Quorum(len(voters))}
 	for _, voter := range voters {
 		if c.nodes[voter] == api.Alive {
 			tolerance.SpareVoters++
@@ -101,6 +100,7 @@ type scenario struct {
 	lost   string
 	loss   Loss
 	voters []string
+	after  *state.State // see stateAfter; set only if some group loses its holder
 }
 
 func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.Outage {
@@ -119,6 +119,7 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 	if len(orphans) == 0 {
 		return nil
 	}
+	s.after = s.stateAfter()
 	successors := s.successors(orphans)
 	var outages []api.Outage
 	for _, name := range orphans {
@@ -149,13 +150,13 @@ func (s scenario) hasLease(node string) bool {
 			reached++
 		}
 	}
-	return s.nodes[node] == api.Alive && reached > len(s.voters)/2
+	return s.nodes[node] == api.Alive && reached >= promise.Quorum(len(s.voters))
 }
 
 // brokenRoute describes how the route between two nodes depends on a virtual IP of the lost node. It returns "" if it
 // does not.
 func (s scenario) brokenRoute(a, b string) string {
-	if s.loss != Crash && s.loss != Drill {
+	if s.loss != Crash {
 		return ""
 	}
 	for _, ends := range [][2]string{{a, b}, {b, a}} {
@@ -187,10 +188,9 @@ func (s scenario) whyNoQuorum() string {
 	return "the remaining nodes " + NoQuorum
 }
 
-// mayServe reports whether a node would have the right to serve a group: by a lease, or in the VRRP fallback. A drill
-// does not exercise the fallback.
+// mayServe reports whether a node would have the right to serve a group: by a lease, or in the VRRP fallback.
 func (s scenario) mayServe(node string, g *group) bool {
-	fallsBack := g.spec.OnQuorumLoss == state.QuorumLossVRRP && s.loss != Drill && s.nodes[node] == api.Alive
+	fallsBack := g.spec.FallsBack() && s.nodes[node] == api.Alive
 	return node != s.lost && (fallsBack || s.hasLease(node))
 }
 
@@ -204,17 +204,19 @@ func (s scenario) keepsServing(g *group) bool {
 	return s.mayServe(g.holder, g) || s.nodes[g.holder] == api.Restarting
 }
 
+// stateAfter returns the replicated state once the leader has learned of the loss and of its consequences.
+func (s scenario) stateAfter() *state.State {
+	failed := slices.DeleteFunc(slices.Clone(s.nodeNames), func(node string) bool { return node == s.lost || s.hasLease(node) })
+	after := placement.IfFailed(s.State, failed...)
+	if s.loss == Crash {
+		return placement.IfFailed(after, s.lost)
+	}
+	return placement.IfDrained(after, s.lost)
+}
+
 // successors asks placement which node would get each of the groups that lose their holder.
 func (s scenario) successors(orphans []string) map[string]string {
-	var failed []string
-	for _, node := range s.nodeNames {
-		if node == s.lost || !s.hasLease(node) {
-			failed = append(failed, node)
-		}
-	}
-	after := *placement.IfFailed(s.State, failed...)
-	after.Paused = nil // outageReason deals with a pause.
-	successors := placement.Targets(&after, s.Fitness, orphans)
+	successors := placement.Targets(s.after, s.Fitness, orphans)
 	isUnplaced := func(group string) bool { return successors[group] == "" }
 	if !slices.ContainsFunc(orphans, isUnplaced) {
 		return successors
@@ -225,7 +227,7 @@ func (s scenario) successors(orphans []string) map[string]string {
 	if s.loss == Crash {
 		eventually = eventually.WithAllRoles()
 	}
-	for group, node := range placement.Targets(&after, eventually, orphans) {
+	for group, node := range placement.Targets(s.after, eventually, orphans) {
 		if isUnplaced(group) {
 			successors[group] = node
 		}
@@ -240,19 +242,23 @@ func (s scenario) outageReason(g *group, successor string) string {
 		if s.standbysOf(g) > 0 {
 			return "" // The nodes elect a holder by VRRP.
 		}
-		if g.spec.OnQuorumLoss != state.QuorumLossVRRP || s.loss == Drill {
+		if !g.spec.FallsBack() {
 			return s.whyNoQuorum()
 		}
 	}
-	unplanned := s.loss == Crash || s.loss == Drill
 	switch {
-	case unplanned && s.State.Paused != nil:
-		return "automatic failover is paused"
-	case unplanned && s.State.Nodes[g.holder].ExtendedLease != 0:
+	case successor == "":
+		return s.whyNoSuccessor(g)
+	case s.loss == Crash && s.State.Nodes[g.holder].ExtendedLease != 0:
 		return "failover would wait for the end of the restart-hold"
 	}
-	if successor != "" {
-		return s.obstacle(g, g.candidate(successor))
+	return s.obstacle(g, g.candidate(successor))
+}
+
+// whyNoSuccessor explains why placement would give a group to no other node.
+func (s scenario) whyNoSuccessor(g *group) string {
+	if placement.IsPaused(s.after, g.spec) {
+		return "automatic failover is paused"
 	}
 	others := slices.DeleteFunc(slices.Clone(g.ranking), func(candidate placement.Candidate) bool {
 		return candidate.Node == s.lost || candidate.Node == g.holder || candidate.Cause == state.NodeExcluded

@@ -9,6 +9,7 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/mesh"
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status"
 )
@@ -141,7 +142,7 @@ func (m *Member) noQuorumReason(view *state.State) string {
 		return "it has not finished joining the cluster"
 	}
 	voters := m.Raft.VoterNames() // Unlike the view, Raft knows the voters before it has a leader.
-	needed := fmt.Sprintf("it needs %d of the voters %s", len(voters)/2+1, strings.Join(voters, ", "))
+	needed := fmt.Sprintf("it needs %d of the voters %s", promise.Quorum(len(voters)), strings.Join(voters, ", "))
 	if !hasLeader && m.Peers.Isolated.Load() {
 		return fmt.Sprintf("%s, and no member responds at its last known address (%s); if the addresses have changed, "+
 			"pass the output of `vipctl token` on another member to `vipctl join -` here", needed, m.Peers)

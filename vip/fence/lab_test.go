@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"vipd/e2e/need"
+	"vipd/e2e/poll"
 	"vipd/vip/clock"
 	"vipd/vip/internal/nstest"
 )
@@ -134,9 +135,7 @@ func (l *lab) address(tb testing.TB, ns netns.NsHandle, link string, addrs ...st
 			if err := netlink.AddrAdd(dev, a); err != nil {
 				return fmt.Errorf("add %s: %w", s, err)
 			}
-			if err := awaitReachable(a.IP); err != nil {
-				return err
-			}
+			awaitReachable(tb, a.IP)
 		}
 		return nil
 	})
@@ -144,14 +143,13 @@ func (l *lab) address(tb testing.TB, ns netns.NsHandle, link string, addrs ...st
 
 // awaitReachable waits until the kernel delivers packets to an address. For IPv6 that is later than it lists the
 // address.
-func awaitReachable(ip net.IP) error {
-	var routes []netlink.Route
-	var err error
-	for deadline := time.Now().Add(waitTimeout); len(routes) == 0 && err == nil && time.Now().Before(deadline); {
+func awaitReachable(tb testing.TB, ip net.IP) {
+	tb.Helper()
+	poll.Until(tb, "a local route to "+ip.String(), func() bool {
 		filter := &netlink.Route{Table: unix.RT_TABLE_LOCAL, Dst: netlink.NewIPNet(ip)}
-		routes, err = netlink.RouteListFiltered(nl.GetIPFamily(ip), filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_DST)
-	}
-	return err
+		routes, err := netlink.RouteListFiltered(nl.GetIPFamily(ip), filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_DST)
+		return err == nil && len(routes) > 0
+	})
 }
 
 // addNeighbours adds permanent neighbour entries for host and peer, so that IP can be tested without ARP and neighbour

@@ -143,7 +143,7 @@ func TestEveryPathInEveryState(t *testing.T) {
 		for _, state := range states {
 			r.ip(t, "address replace 192.0.2.10/32 dev eth0")
 			r.ip(t, "address replace 2001:db8::10/128 dev eth0 nodad")
-			check(t, awaitReachable(vipV6.AsSlice()))
+			awaitReachable(t, vipV6.AsSlice())
 			f := r.openHolding(t, Options{})
 			established := r.connect()
 

@@ -82,7 +82,7 @@ func (in roleInput) standbyRole(g *state.Group) (role, string) {
 		return roleBackup, "the node is drained"
 	case in.fitness.Unknown[g.Name] != "":
 		return roleUnknown, ""
-	case !in.hasLease && g.OnQuorumLoss == state.QuorumLossVRRP:
+	case !in.hasLease && g.FallsBack():
 		return roleBackup, "the node has no lease and is not the VRRP master"
 	case !in.hasLease:
 		// All nodes lose their leases when the switch fails, and scripts for FAULT commonly stop the service.

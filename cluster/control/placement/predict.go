@@ -46,6 +46,18 @@ func IfFailed(s *state.State, nodes ...string) *state.State {
 	return after
 }
 
+// IfDrained returns the state after an operator has drained a member.
+func IfDrained(s *state.State, node string) *state.State {
+	after, _ := s.Apply(s.Index, state.Command{Drain: &state.Drain{Node: node, On: true}})
+	return after
+}
+
+// IsPaused reports whether `vipctl pause` keeps [Decide] from moving a group.
+func IsPaused(s *state.State, g *state.Group) bool {
+	d := decider{state: s}
+	return d.isFrozen(setOf(s, g))
+}
+
 // AtBest returns the health of the members of s if every report and every result that is still missing turns out well.
 func (h Health) AtBest(s *state.State) Health {
 	best := Health{}

@@ -35,7 +35,7 @@ func (m *Manager) ensureRouter(view *state.State, h state.Holding, priorityOf pr
 	source, err := m.source(view, networkOf(g))
 	if err == nil && old != nil && m.isReusable(old, view, g, source) {
 		old.generation = h.Generation
-		old.fallsBack = g.OnQuorumLoss == state.QuorumLossVRRP
+		old.fallsBack = g.FallsBack()
 		if old.withoutLease && m.fallback == nil {
 			m.step(old, m.startWithLease(g.Name, masterDown))
 		}
@@ -70,7 +70,7 @@ func (m *Manager) ensureRouter(view *state.State, h state.Holding, priorityOf pr
 		vmac:         virtualMACOf(view, g),
 		stateSince:   time.Now(),
 		withoutLease: m.fallback != nil,
-		fallsBack:    g.OnQuorumLoss == state.QuorumLossVRRP,
+		fallsBack:    g.FallsBack(),
 		dropped:      map[string]uint64{},
 	}
 	r.conn, err = m.listen(r, vrrp.ConnConfig{Interface: g.Interface, VRID: g.VRRP.RouterID, Source: source})

@@ -36,7 +36,7 @@ func (f Fallback) AllowWithoutLease(groups []string) {
 	}
 	var ips []netip.Addr
 	for _, name := range groups {
-		if g := view.Groups[name]; g != nil && g.OnQuorumLoss == state.QuorumLossVRRP {
+		if g := view.Groups[name]; g != nil && g.FallsBack() {
 			ips = append(ips, g.IPs()...)
 		}
 	}

@@ -221,7 +221,7 @@ func (c *Client) isQuorum(matches func(*peer) bool) bool {
 			n++
 		}
 	}
-	return n >= quorum(len(c.voters.Names))
+	return n >= Quorum(len(c.voters.Names))
 }
 
 // quorumExpiry returns until when a quorum, drawn only from voters, keeps its grants. It returns 0 if voters is too
@@ -233,7 +233,7 @@ func (c *Client) quorumExpiry(voters voterSet) Instant {
 			expiries = append(expiries, p.expiry)
 		}
 	}
-	needed := quorum(len(c.voters.Names))
+	needed := Quorum(len(c.voters.Names))
 	if len(expiries) < needed {
 		return 0
 	}
@@ -521,7 +521,7 @@ func (c *Client) yieldIfPreempted(a *address) {
 func (c *Client) isPreempted(a *address) bool {
 	reporters := c.preemptedAt[a.Address]
 	allReport := reporters != 0 && reporters == a.granted
-	return allReport || bits.OnesCount64(uint64(reporters)) >= quorum(len(c.voters.Names))
+	return allReport || bits.OnesCount64(uint64(reporters)) >= Quorum(len(c.voters.Names))
 }
 
 // measureRoundTrip updates the round-trip time, which rises at once and falls slowly. A response echoes the expiry of

@@ -212,7 +212,7 @@ func (s *state) problem() string {
 		// This finds split brain without a second client. After a change of the voters, carried grants count too.
 		voters := len(c.voters.Names)
 		promised := s.promisedTo(c.id)
-		if s.config == 0 && voters >= len(s.voters) && promised+voters-len(s.voters) < quorum(voters) {
+		if s.config == 0 && voters >= len(s.voters) && promised+voters-len(s.voters) < Quorum(voters) {
 			return fmt.Sprintf("split brain is possible: client %d serves, but only %d voters reserve the address",
 				i, promised)
 		}

@@ -120,7 +120,8 @@ type VotersCommitted struct {
 	Names []string
 }
 
-func quorum(voters int) int { return voters/2 + 1 }
+// Quorum returns how many of a number of voters form a quorum.
+func Quorum(voters int) int { return voters/2 + 1 }
 
 // Events of both state machines.
 type (

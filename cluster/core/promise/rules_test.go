@@ -73,7 +73,7 @@ var omissions = []omission{
 	{"a client yields to challengers", "client.go",
 		"c.yield(p, challenger)", "_ = challenger", random, noHolder},
 	{"a holder yields only when a quorum reports the challenger", "client.go",
-		"(reporters)) >= quorum(len(c.voters.Names))", "(reporters)) >= 1", "Outages", failed},
+		"(reporters)) >= Quorum(len(c.voters.Names))", "(reporters)) >= 1", "Outages", failed},
 	{"an unused address goes to the chosen node", "client.go",
 		" || a.unused && challenger.Generation == a.Generation", "", "Unused", failed},
 	{"grants of the previous voters stay valid", "client.go",

@@ -215,7 +215,7 @@ func (w *cluster) changeVoters(h *host) {
 	w.note("the voters become %v", next.Names)
 	// A quorum of the new voters has the configuration in its log when it is committed.
 	for i, j := range w.Perm(len(next.Names)) {
-		if v := w.host(next.Names[j]); i < quorum(len(next.Names)) {
+		if v := w.host(next.Names[j]); i < Quorum(len(next.Names)) {
 			v.configure(next.Index)
 		} else {
 			w.after(w.upTo(5*w.timing.Lease), func() { v.configure(next.Index) })

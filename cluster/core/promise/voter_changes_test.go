@@ -40,7 +40,7 @@ func (x *explorer) nextVoters(next VotersCommitted) {
 			x.happened("voter %d has the voters %v in its log", i, next.Names)
 		}
 	}
-	if have >= quorum(len(next.Names)) {
+	if have >= Quorum(len(next.Names)) {
 		s := x.load()
 		s.config++
 		s.nextChangeAt = now0.Add(x.timing.PromiseDuration(x.timing.Lease))

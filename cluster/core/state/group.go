@@ -110,6 +110,9 @@ func (g *Group) Excludes(n *Node) string {
 // groups are exempt, because they share their addresses by design.
 func (g *Group) NeedsConflictProbe() bool { return g.Probe && g.VRRP == nil }
 
+// FallsBack reports whether nodes without quorum elect a holder for the group by VRRP.
+func (g *Group) FallsBack() bool { return g.OnQuorumLoss == QuorumLossVRRP }
+
 // IPs returns the group's addresses without prefix lengths, in specification order.
 func (g *Group) IPs() []netip.Addr {
 	ips := make([]netip.Addr, len(g.Addresses))

@@ -1,0 +1,46 @@
+package status
+
+import (
+	"slices"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+)
+
+// The rest of this package judges a node in a drill like any other that has failed. This file applies the label.
+
+// labelDrill replaces the conditions that describe a rehearsed failure with the one that names the drill.
+func (c *cluster) labelDrill(list condition.List) condition.List {
+	if c.State == nil || c.State.Drill == nil {
+		return list
+	}
+	label := condition.OfNode(condition.Drill, c.State.Drill.Node, "")
+	label.Since = c.startOf(label)
+	return append(slices.DeleteFunc(list, c.isRehearsed), label)
+}
+
+// isRehearsed reports whether a condition merely describes the failure that the running drill rehearses.
+func (c *cluster) isRehearsed(problem condition.Condition) bool {
+	drill := c.State.Drill
+	switch problem.Code {
+	case condition.NodeFailed, condition.NodeWithoutLease:
+		return problem.Node == drill.Node
+	case condition.GroupUnverified: // The silent node may be the only one that can probe the new holder.
+		return c.nodes[drill.Node] != api.Alive && slices.Contains(drill.Groups, problem.Subject)
+	case condition.UDPBlocked, condition.SinglePointOfFailure:
+		return true // These have no single culprit, and show again a few seconds later if they have another cause.
+	default:
+		return false
+	}
+}
+
+// servedWhileSilent returns for how long a node is known to have served after its last renewal. That is 0 for a real
+// failure. The network of a node in a drill still works, so that node serves until its fence closes.
+func (c *cluster) servedWhileSilent(node string) time.Duration {
+	if !c.State.Drill.Rehearses(node) {
+		return 0
+	}
+	profile := c.State.Profile
+	return profile.FailoverTime() - profile.FencedGap() - profile.Margin
+}
