@@ -50,24 +50,62 @@ type ConflictProbe struct {
 	wake chan struct{}
 
 	mu    sync.Mutex
+	dueAt map[netip.Addr]time.Time // when each address that has been probed may be probed again
 	inUse map[netip.Addr]net.HardwareAddr
 }
 
 // NewConflictProbe returns a ConflictProbe that sends nothing before Run.
 func NewConflictProbe(opts ConflictProbeOptions) *ConflictProbe {
-	return &ConflictProbe{opts: opts, wake: loop.Subscribe(opts.Replica.Commits().Later(), opts.GateChanged.Later())}
+	return &ConflictProbe{
+		opts:  opts,
+		wake:  loop.Subscribe(opts.Replica.Commits().Later(), opts.GateChanged.Later()),
+		dueAt: map[netip.Addr]time.Time{},
+	}
 }
 
-// Run probes vacant addresses until ctx ends.
+// Run probes vacant addresses until ctx ends. An address never waits for the probe of another one.
 func (p *ConflictProbe) Run(ctx context.Context) error {
+	var probes sync.WaitGroup
 	loop.Run(ctx, p.wake, func() time.Duration {
-		p.setInUse(p.probe(ctx))
-		if len(p.InUse()) > 0 {
-			return minProbeInterval + rand.N(minProbeInterval)
+		due, wait := p.takeDue()
+		if len(due) > 0 {
+			probes.Go(func() { p.probe(ctx, due) })
 		}
-		return time.Hour
+		return wait
 	})
+	probes.Wait()
 	return nil
+}
+
+// takeDue returns the addresses to probe now, by interface, and the time until the next one is due. It does not return
+// them again while their probe is running.
+func (p *ConflictProbe) takeDue() (due map[string][]netip.Addr, wait time.Duration) {
+	due = p.Unprobed()
+	now := time.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forgetAllBut(flatten(due))
+
+	for link, ips := range due {
+		due[link] = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return p.dueAt[ip].After(now) })
+	}
+	maps.DeleteFunc(due, func(_ string, ips []netip.Addr) bool { return len(ips) == 0 })
+	for _, ip := range flatten(due) {
+		p.dueAt[ip] = now.Add(loop.UntilWoken)
+	}
+	wait = loop.UntilWoken
+	for _, at := range p.dueAt {
+		wait = min(wait, at.Sub(now))
+	}
+	return due, wait
+}
+
+// forgetAllBut drops the results for the addresses that need no probe any more. The caller holds mu.
+func (p *ConflictProbe) forgetAllBut(unprobed []netip.Addr) {
+	maps.DeleteFunc(p.dueAt, func(ip netip.Addr, _ time.Time) bool { return !containsSorted(unprobed, ip) })
+	inUse := maps.Clone(p.inUse)
+	maps.DeleteFunc(inUse, func(ip netip.Addr, _ net.HardwareAddr) bool { return !containsSorted(unprobed, ip) })
+	p.setInUse(inUse)
 }
 
 // InUse returns the addresses that this node would serve if another host were not using them, with that host's MAC
@@ -92,47 +130,64 @@ func (p *ConflictProbe) Unprobed() map[string][]netip.Addr {
 	return unprobed
 }
 
-// probe probes all interfaces in parallel. It marks the free addresses as used, and returns the others. A link-local
-// address is free only if it is free on all its links.
-func (p *ConflictProbe) probe(ctx context.Context) map[netip.Addr]net.HardwareAddr {
-	unprobed := p.Unprobed()
+// probe probes addresses on all their interfaces in parallel, and marks the free ones as used. A link-local address is
+// free only if it is free on all its links.
+func (p *ConflictProbe) probe(ctx context.Context, byLink map[string][]netip.Addr) {
 	probeLink := func(link string) map[netip.Addr]net.HardwareAddr {
-		users, err := p.opts.Probe(ctx, link, unprobed[link], p.opts.MemberMACs())
+		users, err := p.opts.Probe(ctx, link, byLink[link], p.opts.MemberMACs())
 		if err != nil && ctx.Err() == nil {
 			p.opts.Log.Warn("conflict probe failed; serving the addresses anyway", "interface", link, "error", err)
 		}
 		return users
 	}
-	inUse := map[netip.Addr]net.HardwareAddr{}
-	for _, users := range loop.Parallel(slices.Collect(maps.Keys(unprobed)), probeLink) {
-		maps.Copy(inUse, users)
+	users := map[netip.Addr]net.HardwareAddr{}
+	for _, onLink := range loop.Parallel(slices.Collect(maps.Keys(byLink)), probeLink) {
+		maps.Copy(users, onLink)
 	}
 	if ctx.Err() != nil {
-		return nil
+		return
 	}
-	free := slices.DeleteFunc(flatten(unprobed), func(ip netip.Addr) bool { return inUse[ip] != nil })
-	if len(free) > 0 {
+	if free := slices.DeleteFunc(flatten(byLink), func(ip netip.Addr) bool { return users[ip] != nil }); len(free) > 0 {
 		p.opts.MarkUsed(free)
 	}
-	// If an address has moved to another member meanwhile, the reply came from that member.
-	stillUnprobed := flatten(p.Unprobed())
-	maps.DeleteFunc(inUse, func(ip netip.Addr, _ net.HardwareAddr) bool { return !containsSorted(stillUnprobed, ip) })
-	return inUse
+	for _, ip := range p.record(flatten(byLink), users) {
+		p.opts.Log.Error("not serving an address that another host is using", "address", ip, "mac", users[ip].String())
+	}
+	loop.Wake(p.wake)
 }
 
-func (p *ConflictProbe) setInUse(inUse map[netip.Addr]net.HardwareAddr) {
+// record stores the result of a probe, and schedules the next one for the addresses that are in use. It returns the
+// conflicts that are new.
+func (p *ConflictProbe) record(probed []netip.Addr, users map[netip.Addr]net.HardwareAddr) (conflicts []netip.Addr) {
+	unprobed := flatten(p.Unprobed())
 	p.mu.Lock()
-	before := p.inUse
-	p.inUse = inUse
-	p.mu.Unlock()
-	for ip, mac := range inUse {
-		if before[ip] == nil {
-			p.opts.Log.Error("not serving an address that another host is using", "address", ip, "mac", mac.String())
+	defer p.mu.Unlock()
+	retryAt := time.Now().Add(minProbeInterval + rand.N(minProbeInterval))
+	inUse := map[netip.Addr]net.HardwareAddr{}
+	maps.Copy(inUse, p.inUse)
+	for _, ip := range probed {
+		// If an address has moved to another member meanwhile, the reply came from that member.
+		if users[ip] == nil || !containsSorted(unprobed, ip) {
+			delete(inUse, ip)
+			delete(p.dueAt, ip)
+			continue
 		}
+		if inUse[ip] == nil {
+			conflicts = append(conflicts, ip)
+		}
+		inUse[ip] = users[ip]
+		p.dueAt[ip] = retryAt
 	}
-	if !maps.EqualFunc(before, inUse, func(a, b net.HardwareAddr) bool { return bytes.Equal(a, b) }) {
+	p.setInUse(inUse)
+	return conflicts
+}
+
+// setInUse replaces the result of InUse. The caller holds mu.
+func (p *ConflictProbe) setInUse(inUse map[netip.Addr]net.HardwareAddr) {
+	if !maps.EqualFunc(p.inUse, inUse, func(a, b net.HardwareAddr) bool { return bytes.Equal(a, b) }) {
 		p.opts.StatusChanged.Notify()
 	}
+	p.inUse = inUse
 }
 
 // flatten returns the addresses of all interfaces, sorted and without duplicates.

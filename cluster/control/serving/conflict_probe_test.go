@@ -60,7 +60,7 @@ func (s *probeScene) respond(
 // expect probes once, and compares whether the used address is reported and which addresses may be served.
 func (s *probeScene) expect(ctx context.Context, conflict bool, free ...netip.Addr) {
 	s.t.Helper()
-	s.probe.setInUse(s.probe.probe(ctx))
+	s.probe.probe(ctx, s.probe.Unprobed())
 	want := map[netip.Addr]net.HardwareAddr{}
 	if conflict {
 		want[s.used] = otherHost

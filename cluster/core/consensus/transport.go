@@ -254,6 +254,7 @@ func (t *transport) dispatch() {
 				rpc.Respond(nil, err)
 			} else {
 				t.skipCompacted(rpc.Command)
+				t.admitCandidate(rpc.Command)
 				t.deliver(t.ctx, rpc)
 			}
 		}
@@ -283,6 +284,31 @@ func (t *transport) skipCompacted(command any) {
 	args.Entries = slices.DeleteFunc(args.Entries, func(e *raft.Log) bool { return e.Index <= applied })
 	args.PrevLogEntry = 0
 	args.PrevLogTerm = 0
+}
+
+// admitCandidate makes Raft consider a candidate whose log is newer than this node's, even if this node does not know it
+// as a voter. The entries that this node lacks may have promoted it (Ongaro's dissertation, section 4.1).
+//
+// Raft uses the ID in a vote request only to look the candidate up in its configuration. It records the vote by address.
+func (t *transport) admitCandidate(command any) {
+	var header *raft.RPCHeader
+	var candidate LogPosition
+	switch c := command.(type) {
+	case *raft.RequestVoteRequest:
+		header = &c.RPCHeader
+		candidate = LogPosition{Term: c.LastLogTerm, Index: c.LastLogIndex}
+	case *raft.RequestPreVoteRequest:
+		header = &c.RPCHeader
+		candidate = LogPosition{Term: c.LastLogTerm, Index: c.LastLogIndex}
+	}
+	r := t.log.raft.Load()
+	if header == nil || r == nil || !candidate.IsNewer(t.log.lastPersisted()) {
+		return
+	}
+	voters := voterNames(r.GetConfiguration().Configuration())
+	if len(voters) > 0 && !slices.Contains(voters, string(header.ID)) {
+		header.ID = []byte(voters[0])
+	}
 }
 
 // deliver hands a request to Raft, unless ctx ends first.

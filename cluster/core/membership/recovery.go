@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 )
 
@@ -50,7 +51,7 @@ func (m *RecoveryMember) position() consensus.LogPosition {
 func (m *RecoveryMember) wouldVoteFor(candidate RecoveryMember) bool {
 	isAble := m.Reachable && !m.CannotVote
 	isUpToDate := !m.position().IsNewer(candidate.position())
-	return isAble && isUpToDate && slices.Contains(m.Voters, candidate.Name)
+	return isAble && isUpToDate
 }
 
 // RecoverySituation is the input of DecideRecovery.
@@ -101,7 +102,7 @@ func (s RecoverySituation) checkQuorumLost() error {
 				m.Name, m.Problem)
 		}
 	}
-	// Counting reachable voters is not enough: one that missed a promotion does not vote for the promoted node.
+	// Counting reachable voters is not enough: some may be unable to vote, and their logs may name different voters.
 	for _, candidate := range s.Members {
 		var votes []string
 		for _, name := range candidate.Voters {
@@ -109,7 +110,7 @@ func (s RecoverySituation) checkQuorumLost() error {
 				votes = append(votes, name)
 			}
 		}
-		if slices.Contains(votes, candidate.Name) && len(votes) > len(candidate.Voters)/2 {
+		if slices.Contains(votes, candidate.Name) && len(votes) >= promise.Quorum(len(candidate.Voters)) {
 			return fmt.Errorf(
 				"%w: %s are reachable and can elect a leader; `vipctl status` says what they are waiting for",
 				ErrRecoveryNotNeeded, strings.Join(votes, ", "))

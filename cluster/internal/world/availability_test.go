@@ -28,7 +28,7 @@ func TestExceptionsAreDocumented(t *testing.T) {
 	for _, match := range regexp.MustCompile(`(?m)^- \*\*(.+?)\.?\*\*`).FindAllStringSubmatch(section, -1) {
 		documented = append(documented, exception(match[1]))
 	}
-	simulated := slices.Clone(allExceptions)
+	simulated := slices.Clone(listedExceptions)
 	slices.Sort(documented)
 	slices.Sort(simulated)
 	if diff := cmp.Diff(simulated, documented); diff != "" {

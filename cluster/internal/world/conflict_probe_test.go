@@ -72,6 +72,22 @@ func TestMembersProbeSimultaneously(t *testing.T) {
 	})
 }
 
+// A host gets a second new address while it is probing the first. The second probe starts at once.
+func TestProbesOverlap(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		for range 2 {
+			groups := w.addGroup()
+			for i := range groups {
+				groups[i].Probe = true
+				groups[i].Priorities = map[string]int{"a": 150}
+			}
+			w.inBackground(func() { try(w.Host("a"), api.ApplyRequest{Groups: groups, Force: true}) })
+			w.Sleep(probeTime / 3)
+		}
+		w.awaitHolder("g3", w.Host("a"), probeTime)
+	})
+}
+
 // After a short loss of quorum, neither the holder nor its successor probes for a conflict.
 func TestNoProbeAfterShortQuorumLoss(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {

@@ -7,30 +7,35 @@ import (
 	"vipd/cluster/core/state"
 )
 
-// exception is a reason why a group may be down for longer than a failover. The values are the entries of the list
-// "When a failover takes longer" in docs/design.md, and a test keeps the two equal.
+// exception is a reason why a group may be down for longer than a failover, or stay on a failing holder.
 type exception string
 
+// These are the terms of the rules themselves. While one of them is not met, docs/design.md promises nothing.
 const (
-	lostQuorum       exception = "Loss of quorum"
-	noEligibleNode   exception = "No eligible node"
+	lostQuorum     exception = "Loss of quorum"
+	lostData       exception = "Lost data"
+	noEligibleNode exception = "No eligible node"
+	noLeader       exception = "No leader" // delays only planned moves
+)
+
+// These are the entries of the list "When a failover takes longer" in docs/design.md. A test keeps the two equal.
+const (
 	paused           exception = "Pause"
 	diedDuringHold   exception = "Restart-hold"
 	startupWait      exception = "Startup wait"
 	notInLine        exception = "A node that has just returned"
-	noLeader         exception = "No leader"
-	lostData         exception = "Lost data"
 	membershipChange exception = "Membership change"
 	runningHooks     exception = "Hooks"
-	missedPromotions exception = "A voter that missed promotions"
 	newAddress       exception = "A new address"
 	firewallReload   exception = "A firewall reload"
 )
 
-var allExceptions = []exception{
-	lostQuorum, noEligibleNode, paused, diedDuringHold, startupWait, notInLine, noLeader, lostData, membershipChange,
-	runningHooks, missedPromotions, newAddress, firewallReload,
-}
+var (
+	listedExceptions = []exception{
+		paused, diedDuringHold, startupWait, notInLine, membershipChange, runningHooks, newAddress, firewallReload,
+	}
+	allExceptions = append([]exception{lostQuorum, lostData, noEligibleNode, noLeader}, listedExceptions...)
+)
 
 // The times that docs/design.md gives for the exceptions.
 const (
@@ -225,21 +230,11 @@ func (w *World) quorumExcuse(h *Host) excuse {
 		lostDataAt := latestOf(append(quorum, h), func(f *hostHistory) time.Time { return f.lostDataAt })
 		e := longest(excuse{lostData, lostDataAt}, excuse{lostQuorum, apartAt})
 		for _, voter := range quorum {
-			e = longest(e, cached(w.history.voterExcuses, voter, w.voterExcuse), w.oldGrantsExcuse(voter, h))
+			e = longest(e, cached(w.history.voterExcuses, voter, w.voterExcuse))
 		}
 		first = shortest(first, e)
 	}
 	return first
-}
-
-// oldGrantsExcuse returns until when a voter that has restarted may keep what it granted to a host before that host
-// rebooted. The host's new process cannot end a lease that it does not know.
-func (w *World) oldGrantsExcuse(voter, h *Host) excuse {
-	grantTime := w.grantTime(w.longestOrdinaryLease())
-	if voter.faults.endedAt.IsZero() || h.faults.amnesiaAt.Before(voter.faults.endedAt.Add(-grantTime)) {
-		return excuse{}
-	}
-	return startupWait.after(voter.faults.startedAt, grantTime)
 }
 
 // apartAt returns when a host last could not exchange renewals with all voters of a quorum.
@@ -279,11 +274,7 @@ func (w *World) commitExcuse(h *Host, since time.Time) excuse {
 				first = shortest(first, noLeader.after(latest(linked, leadsSince), placementTime+slowness))
 			}
 		}
-		if missesPromotions(quorum) {
-			first = shortest(first, missedPromotions.after(time.Now(), recoveryTime))
-		} else {
-			first = shortest(first, noLeader.after(connected, recoveryTime+slowness))
-		}
+		first = shortest(first, noLeader.after(connected, recoveryTime+slowness))
 	}
 	return first
 }
@@ -293,15 +284,6 @@ func slowestDisk(hosts []*Host) (latency time.Duration) {
 		latency = max(latency, h.disk.latency)
 	}
 	return latency
-}
-
-// missesPromotions reports whether a running voter does not know that another voter of a quorum votes.
-func missesPromotions(quorum []*Host) bool {
-	return slices.ContainsFunc(quorum, func(voter *Host) bool {
-		known := voter.memberStatus().voters
-		isUnknown := func(other *Host) bool { return !slices.Contains(known, other.Name) }
-		return len(known) > 0 && slices.ContainsFunc(quorum, isUnknown)
-	})
 }
 
 func usesServiceCheck(g *state.Group) bool {

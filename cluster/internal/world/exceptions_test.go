@@ -141,11 +141,6 @@ var exceptionCases = map[exception]exceptionCase{
 			}
 		}
 	}, 0},
-
-	missedPromotions: {Setup{Hosts: 5, Groups: 1}, func(w *World) func() {
-		_, lost := missPromotions(w)
-		return lost.Start
-	}, recoveryTime + state.LAN.Lease + state.LAN.Renew},
 }
 
 func combined(repairs ...func()) func() {
@@ -306,25 +301,4 @@ func (w *World) expectReport(text string, limit time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.failures = slices.DeleteFunc(w.failures, func(failure string) bool { return strings.Contains(failure, text) })
-}
-
-// A voter that has restarted keeps its old grants for one lease, and only those of a host that rebooted shortly before.
-func TestOldGrantsExcuseIsNarrow(t *testing.T) {
-	for gap, want := range map[time.Duration]bool{0: true, 2 * state.LAN.Lease: false} {
-		Play(t, threeHosts, func(w *World) {
-			_, holder, voter := roles(w)
-			holder.PowerOff()
-			holder.Start()
-			w.Sleep(gap)
-			voter.Kill()
-			voter.Start()
-			w.Sleep(2 * checkInterval)
-			w.mu.Lock()
-			left := time.Until(w.oldGrantsExcuse(voter, holder).until)
-			w.mu.Unlock()
-			if (left > 0) != want || left > state.LAN.Lease+state.LAN.Renew {
-				w.Fail("%v after the holder's reboot, the restart of a voter excuses %v", gap, left)
-			}
-		})
-	}
 }

@@ -45,7 +45,6 @@ type hostHistory struct {
 	lostDataAt time.Time // the disk had lost data, and the node had not rejoined yet
 	stalledAt  time.Time // the node could not follow the Raft log
 	crashedAt  time.Time
-	endedAt    time.Time // the previous member ended
 	startedAt  time.Time // the current member started
 
 	amnesiaAt      time.Time // the voter lost track of its grants, by a boot, a suspension or a recovery
@@ -198,7 +197,6 @@ func (h *Host) sampleFaults(now time.Time) {
 	restarting := status.member != history.member || (status.diskFailed && h.disk.broken == nil)
 	isRecovered := status.member != nil && history.clusterID != "" && status.member.Identity.ClusterID != history.clusterID
 	mark(&history.amnesiaAt, isRecovered)
-	mark(&history.endedAt, status.member != history.member && history.member != nil)
 	hasStarted := status.member != history.member && status.member != nil
 	hadCrashed := history.crashedAt.After(history.startedAt)
 	mark(&history.startedAt, hasStarted)

@@ -17,7 +17,6 @@ type memberStatus struct {
 	member       *wiring.Member
 	view         *state.State
 	newestConfig uint64    // the index of the newest voter configuration in the log, committed or not
-	voters       []string  // by that configuration
 	registered   bool      // the node has seen its process in the log
 	leadsSince   time.Time // zero unless the node is the leader
 	logEnd       consensus.LogPosition
@@ -72,7 +71,6 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		view:         view,
 		logEnd:       m.Raft.LastPersisted(),
 		newestConfig: m.Raft.NewestConfig(),
-		voters:       previous.voters,
 		registered:   previous.registered || m.Self.IsRegisteredIn(view),
 		mayGrant:     m.Raft.MayPromise(),
 		diskFailed:   m.Raft.DiskErr() != nil,
@@ -82,7 +80,6 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		leaseLeft:    -m.Lease.SinceLeaseExpiry(),
 	}
 	if status.newestConfig != previous.newestConfig {
-		status.voters = m.Raft.VoterNames()
 	}
 	if deadline := m.Gate.Deadline(); deadline != 0 {
 		status.leaseLeft = min(status.leaseLeft, deadline.Sub(m.Clock.Now()))

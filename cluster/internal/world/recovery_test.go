@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -86,33 +85,6 @@ func TestPairIsRestoredBesideItsWitness(t *testing.T) {
 		}
 		rejoinAsAdvised(w, a, witness)
 	})
-}
-
-// A voter that missed two promotions does not vote for the promoted nodes, so three of five voters elect no leader.
-func TestRecoverAfterVoterMissedPromotions(t *testing.T) {
-	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
-		outdated, _ := missPromotions(w)
-		w.Sleep(15 * time.Second)
-		recoverAsAdvised(w, outdated)
-	})
-}
-
-// missPromotions leaves three of five voters running, one of which does not know that the other two vote. It returns
-// that voter, and the former leader.
-func missPromotions(w *World) (outdated, formerLeader *Host) {
-	setVoters := func(limit int) {
-		mustCall(w.Leader(), api.VotersRequest{Limit: &limit, ReplaceAfter: new(time.Hour)})
-		w.Sleep(10 * time.Second)
-	}
-	setVoters(3)
-	leader := w.Leader()
-	voters := slices.DeleteFunc(w.Hosts(leader), func(h *Host) bool { return role(leader, h) != "voter" })
-	voters[0].PowerOff()
-	setVoters(5)
-	leader.PowerOff()
-	voters[1].PowerOff()
-	voters[0].Start()
-	return voters[0], leader
 }
 
 // editDataDir stops a host, lets edit change its data directory, and starts the host again.

@@ -84,9 +84,7 @@ func (k processKernel) Probe(
 	w.mu.Lock()
 	for _, ip := range ips {
 		w.network.probedAt[conflictProbe{k.host, ip}] = began
-	}
-	for _, ip := range w.addresses() {
-		w.groupHistory(ip).probedAt = began // An address that is granted to the host next has to wait for this probe.
+		w.groupHistory(ip).probedAt = began
 	}
 	w.mu.Unlock()
 	select {

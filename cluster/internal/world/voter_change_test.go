@@ -1,6 +1,7 @@
 package world
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -138,4 +139,25 @@ func TestPromotionRightAfterAVoterWasCutOff(t *testing.T) {
 			w.stays("g1", leader, 5*time.Second)
 		})
 	}
+}
+
+// Three of five voters are running, and one of them was down while the other two were promoted. It votes for them anyway.
+func TestVoterThatMissedPromotionsHelpsToElectALeader(t *testing.T) {
+	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+		setVoters := func(limit int) {
+			mustCall(w.Leader(), api.VotersRequest{Limit: &limit, ReplaceAfter: new(time.Hour)})
+			w.Sleep(10 * time.Second)
+		}
+		setVoters(3)
+		leader := w.Leader()
+		voters := slices.DeleteFunc(w.Hosts(leader), func(h *Host) bool { return role(leader, h) != "voter" })
+		outdated := voters[0]
+		outdated.PowerOff()
+		setVoters(5)
+		leader.PowerOff()
+		voters[1].PowerOff()
+		w.Sleep(2 * failover)
+		outdated.Start()
+		w.Within(recoveryTime+2*failover, "g1 is served again", func() bool { return w.Holder("g1") != nil })
+	})
 }
