@@ -96,6 +96,22 @@ func TestAppendAfterASnapshotCanBeRepeated(t *testing.T) {
 	})
 }
 
+// A snapshot arrives after the follower has applied and compacted later entries.
+func TestLateSnapshotDoesNotRollANodeBack(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, b, _ := threeVoters(t)
+		finishSnapshot := a.startSnapshot(b)
+		for i := range 60 {
+			a.propose(joinCommand(fmt.Sprint("n", i)))
+		}
+		b.awaitView(a)
+		check(t, b.compact())
+		check(t, finishSnapshot())
+		a.propose(joinCommand("after"))
+		b.awaitView(a)
+	})
+}
+
 // A node that caught up from a snapshot has a gap in its log, and must still be able to restart.
 func TestRestartAfterASnapshotFromAPeer(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {

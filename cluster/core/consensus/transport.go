@@ -331,9 +331,25 @@ func (t *transport) receiveSnapshot(rpc raft.RPC) (cancel func()) {
 			return
 		}
 		rpc.Reader = bytes.NewReader(data)
-		t.deliver(ctx, rpc)
+		if !t.skipAppliedSnapshot(rpc) {
+			t.deliver(ctx, rpc)
+		}
 	}()
 	return cancel
+}
+
+// skipAppliedSnapshot responds to a snapshot that has nothing new for this node, and reports whether it did.
+//
+// Raft would go back to that snapshot and apply the following entries again. It panics if it has compacted them.
+func (t *transport) skipAppliedSnapshot(rpc raft.RPC) bool {
+	args, isSnapshot := rpc.Command.(*raft.InstallSnapshotRequest)
+	r := t.log.raft.Load()
+	if !isSnapshot || r == nil || args.LastLogIndex > r.AppliedIndex() {
+		return false
+	}
+	term := r.CurrentTerm()
+	rpc.Respond(&raft.InstallSnapshotResponse{Term: term, Success: args.Term == term}, nil)
+	return true
 }
 
 // checkRequest returns an error for a request that Raft must not see.
