@@ -65,6 +65,7 @@ type Reporter struct {
 	flaps      placement.Flaps
 	blackholes blackholes
 	probeGaps  probeGaps
+	conditions probeConditions
 }
 
 // NewReporter returns a Reporter that sends nothing until Run is called.
@@ -148,7 +149,7 @@ func (r *Reporter) compose(cluster Cluster) Report {
 		report.Unfit = "it cannot read its interfaces: " + err.Error()
 	}
 
-	report.Blackholed = r.blackholed(cluster)
+	report.Blackholed = r.blackholed(cluster, report.Holds)
 	fitness := sync.OnceValue(func() placement.NodeHealth { return report.Health(view) })
 	report.Flaps = r.flaps.Update(view, self.Node, fitness, time.Duration(cluster.Now))
 	return report
@@ -207,14 +208,15 @@ func masterOf(links map[string]vip.Interface, port vip.Interface) string {
 	return ""
 }
 
-// blackholed returns the groups that are or were unreachable on this node.
-func (r *Reporter) blackholed(cluster Cluster) map[string]Blackhole {
+// blackholed returns the groups that are or were unreachable on this node. holds has those that it serves.
+func (r *Reporter) blackholed(cluster Cluster, holds map[string]uint64) map[string]Blackhole {
 	view := cluster.State
 	self := cluster.Self
 	now := cluster.Now
 	reports := cluster.Current()
 	r.probeGaps.update(view, self, reports, now)
-	entries := r.blackholes.update(view, self, reports, now)
+	r.conditions.update(cluster, holds, reports)
+	entries := r.blackholes.update(view, self, r.conditions.withoutStaleFailures(cluster, reports), now)
 	for name, entry := range entries {
 		if entry.For > 0 {
 			entry.For = r.probeGaps.extend(view.Groups[name], entry.For, now)

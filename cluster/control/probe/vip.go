@@ -202,7 +202,9 @@ func (p *VIP) probe(
 	holderReachable := true
 	if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !replied(ip) }) {
 		mac := p.resolveHolder(ctx, view, on)
-		holderReachable = mac != nil || health.ReceivesHellos(reports, on.iface, p.opts.Node, on.holder)
+		exchangesHellos := health.ReceivesHellos(reports, on.iface, p.opts.Node, on.holder) &&
+			health.ReceivesHellos(reports, on.iface, on.holder, p.opts.Node)
+		holderReachable = mac != nil || exchangesHellos
 		if mac != nil {
 			expected = append(expected, mac) // with proxy ARP, a router replies for the holder and for its virtual IPs
 		}

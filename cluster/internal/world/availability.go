@@ -218,7 +218,7 @@ func (w *World) followGroup(g *groupHistory) {
 	}
 	for _, h := range w.hosts {
 		w.followPlace(h, g)
-		if h.runsHookFor(g.address) {
+		if h.runsHookFor(g.address) && !isReleaseOverdue(h, g) {
 			g.hookRanAt = now
 		}
 	}

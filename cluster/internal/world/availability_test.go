@@ -102,6 +102,8 @@ func (w *World) checkFault(fault singleFault, victim *Host) {
 	}
 }
 
+type period struct{ from, to time.Time }
+
 // recordOutages polls a group every millisecond, like a client, until end is called. end returns the periods in which
 // no host served the group.
 func (w *World) recordOutages(group string) (end func() []period) {

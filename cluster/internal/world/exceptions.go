@@ -47,6 +47,8 @@ const (
 	guardTime = time.Second
 	// conflictRetryTime is how long it takes to notice that another host has given up an address.
 	conflictRetryTime = 2*time.Second + probeTime
+	// releaseAfterFailure is how long a release script may run after a failed check, if it ignores SIGTERM.
+	releaseAfterFailure = 2*time.Second + ignoresSIGTERMFor
 )
 
 // syncsPerPlacement is how many syncs in a row an election, a registration and a placement can take together.
@@ -118,11 +120,25 @@ func (w *World) restartHoldExcuse(h *Host, g *groupHistory) excuse {
 	if time.Since(hold.to) > time.Minute || g.hosts[h].firstInLineAt.Before(hold.from) {
 		return excuse{}
 	}
-	end := hold.from.Add(w.grantTime(hold.to.Sub(hold.from)))
+	end := w.restartHoldEnd(h)
 	if h.faults.crashedAt.Before(hold.from) {
 		end = earliest(end, w.hostExcuse(h, g).until)
 	}
 	return excuse{diedDuringHold, end}
+}
+
+// restartHoldEnd returns when the latest restart-hold of a host ends by the voters' clocks.
+func (w *World) restartHoldEnd(h *Host) time.Time {
+	hold := h.faults.restartHold
+	return hold.from.Add(w.grantTime(hold.to.Sub(hold.from)) + hold.stoodStill)
+}
+
+// isReleaseOverdue reports whether a host whose service has failed runs a release script that it should have terminated.
+func isReleaseOverdue(h *Host, g *groupHistory) bool {
+	return usesServiceCheck(g.spec) && slices.ContainsFunc(h.hooks, func(run *hookRun) bool {
+		isAfterFailure := run.isRelease && slices.Contains(run.addresses, g.address) && h.faults.serviceUpAt.Before(run.beganAt)
+		return isAfterFailure && time.Since(run.beganAt) > releaseAfterFailure
+	})
 }
 
 // waitingQuorumExcuse returns until when every quorum that a host reaches has a voter in its startup wait. Such a host has

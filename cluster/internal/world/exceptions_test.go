@@ -204,6 +204,23 @@ func TestNoLeaderEndsWithAnElection(t *testing.T) {
 	})
 }
 
+// After a failed check, a release script excuses an outage only until it should have been terminated.
+func TestOverdueReleaseIsNoExcuse(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		finish := make(chan struct{})
+		defer close(finish)
+		w.Install("/release", func(context.Context, *Host) error {
+			<-finish
+			return nil
+		})
+		holder, _ := useServiceCheck(w, func(g *state.Group) { g.Release = &state.Hook{Path: "/release", Timeout: time.Minute} })
+		holder.SetService(false)
+		w.Within(checkFailoverTime, "g1 goes down", func() bool { return w.Holder("g1") == nil })
+		w.Sleep(releaseAfterFailure)
+		w.expectReport("has been down for", handoverTime+2*checkInterval)
+	})
+}
+
 // Circumstances that resemble an exception excuse nothing.
 func TestNoExceptionApplies(t *testing.T) {
 	circumstances := map[string]func(*World){

@@ -65,10 +65,16 @@ type hostHistory struct {
 	serviceUpAt   time.Time
 	portDownAt    time.Time
 	portUpAt      time.Time
-	restartHold   period // the latest one
+	restartHold   holdPeriod // the latest one
 }
 
-type period struct{ from, to time.Time }
+// holdPeriod is the time for which the log permits a node an extended lease.
+type holdPeriod struct {
+	from, to time.Time
+	// stoodStill is for how long the virtual machine of some voter was paused in that time. Its grants last that much longer.
+	stoodStill time.Duration
+	sampledAt  time.Time
+}
 
 // fault applies a change that begins or ends a fault, and notes it in the journal.
 func (w *World) fault(change func(), format string, args ...any) {
@@ -249,6 +255,23 @@ func (h *Host) sampleFaults(now time.Time) {
 	if entry != nil && entry.ExtendedLease != 0 {
 		history.extendRestartHold(now, entry.ExtendedLease, isUp)
 	}
+	h.samplePausedVoters(now)
+}
+
+// samplePausedVoters prolongs a running restart-hold of this host while the clock of another voter stands still.
+func (h *Host) samplePausedVoters(now time.Time) {
+	w := h.world
+	hold := &h.faults.restartHold
+	if hold.from.IsZero() || now.After(w.restartHoldEnd(h)) {
+		return
+	}
+	isPausedVoter := func(other *Host) bool {
+		return other != h && other.kernelTime.rate == 0 && w.history.view.Votes(other.Name)
+	}
+	if slices.ContainsFunc(w.hosts, isPausedVoter) {
+		hold.stoodStill += now.Sub(hold.sampledAt)
+	}
+	hold.sampledAt = now
 }
 
 // sampleStartupWait records how long a voter may wait. It decides that when it has registered, from its disk and the log.
@@ -300,7 +323,7 @@ func (h *Host) sampleAssignments(now time.Time, status memberStatus) {
 func (h *hostHistory) extendRestartHold(now time.Time, lease time.Duration, isUp bool) {
 	switch {
 	case h.restartHold.to.Before(now.Add(-lease)):
-		h.restartHold = period{from: now, to: now.Add(lease)}
+		h.restartHold = holdPeriod{from: now, to: now.Add(lease), sampledAt: now}
 	case isUp:
 		h.restartHold.to = latest(h.restartHold.to, now.Add(lease))
 	}

@@ -39,6 +39,8 @@ type hookRun struct {
 	addresses []netip.Addr
 	kill      context.CancelFunc
 	leased    bool // the helper kills it when the lease ends
+	isRelease bool
+	beganAt   time.Time
 }
 
 func (h *helper) removeAddresses() {
@@ -118,6 +120,8 @@ func (h *helper) recordPrepare(hook *hookRun, succeeded bool) {
 func (h *helper) start(c script.Command, hook *hookRun) error {
 	host := h.daemon.host
 	hook.leased = c.Leased
+	hook.isRelease = c.Variable("VIPD_HOOK") == "release"
+	hook.beganAt = time.Now()
 	if c.Leased && h.scriptAlarm.at <= host.kernelTime.now() {
 		return script.ErrLeaseEnded
 	}

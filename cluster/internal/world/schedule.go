@@ -119,6 +119,17 @@ func (w *World) recoverFromSchedule(o *operator) {
 	o.check()
 	w.SameState()
 	w.checkGuards()
+	w.checkNoBlackhole()
+}
+
+// checkNoBlackhole fails the scenario if a host remembers that a group was blackholed there. No random fault drops only
+// the virtual IPs, and the host would stay the last choice for that group.
+func (w *World) checkNoBlackhole() {
+	for _, h := range w.fullNodes() {
+		for group, blackhole := range h.Node().RunningMember().Control.Health.Cluster().Own().Blackholed {
+			w.Fail("%s takes %s for blackholed: %s", h.Name, group, blackhole.Why)
+		}
+	}
 }
 
 // checkGuards fails the scenario unless every host's fence guards every address. NAT would serve the others.

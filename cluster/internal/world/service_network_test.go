@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/api"
+
 	"vipd/e2e/need"
 )
 
@@ -159,5 +161,23 @@ func TestPairKeepsAHolderThatIsNotAtFault(t *testing.T) {
 		repairHolder()
 		repairStandby()
 		w.stays("g1", holder, 10*time.Second)
+	})
+}
+
+// A prober whose own packets get lost reports its failed probes afterwards. They say nothing about the holder.
+func TestCutOffProberDoesNotBlameTheHolder(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		enableProbes(w)
+		holder := w.Holder("g1")
+		prober := w.Hosts(holder)[0]
+		mustCall(holder, api.RoleRequest{Node: prober.Name, Role: "learner"})
+		w.Sleep(5 * time.Second)
+		for phase := range time.Duration(4) { // The report must arrive before the next probe.
+			repair := w.CutDirection([]*Host{prober}, []*Host{holder})
+			w.Sleep(6*time.Second + phase*250*time.Millisecond)
+			repair()
+			w.stays("g1", holder, 10*time.Second)
+		}
+		w.checkNoBlackhole()
 	})
 }

@@ -1,0 +1,70 @@
+package health
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"vipd/cluster/core/promise"
+	"vipd/cluster/loop"
+)
+
+// retestTime is how long a prober takes to withdraw a failure that has ended. It probes such an address on every tick.
+const retestTime = 2 * loop.Tick
+
+// probeConditions records since when a failed probe of this node's addresses has been able to mean that they are blackholed.
+//
+// Probes also fail while this node is not serving, and while the prober is cut off. The prober may report that only
+// afterwards. A verdict keeps a group from this node for good, so it must not rest on such a report.
+type probeConditions struct {
+	updatedAt      promise.Instant
+	heldSince      map[string]promise.Instant // by group
+	connectedSince map[string]promise.Instant // by node that has a lease and exchanges reports with this one
+}
+
+// update records the groups that this node serves now, and the current reports.
+func (c *probeConditions) update(cluster Cluster, holds map[string]uint64, reports map[string]Report) {
+	now := cluster.Now
+	before := *c
+	if wasStalled := now.Sub(c.updatedAt) > retestTime; wasStalled {
+		before = probeConditions{}
+	}
+	since := func(known map[string]promise.Instant, name string) promise.Instant {
+		if at, found := known[name]; found {
+			return at
+		}
+		return now
+	}
+
+	*c = probeConditions{updatedAt: now, heldSince: map[string]promise.Instant{}, connectedSince: map[string]promise.Instant{}}
+	for group := range holds {
+		c.heldSince[group] = since(before.heldSince, group)
+	}
+	for node, report := range reports {
+		isConnected := !MayBeUnaware(report, cluster.Self) && !slices.Contains(cluster.Own().UDPUnreachable, node)
+		if isConnected && cluster.State.Nodes[node].Live() {
+			c.connectedSince[node] = since(before.connectedSince, node)
+		}
+	}
+}
+
+// withoutStaleFailures returns the reports without the failed probes that the prober has not repeated under good conditions.
+func (c *probeConditions) withoutStaleFailures(cluster Cluster, reports map[string]Report) map[string]Report {
+	filtered := map[string]Report{}
+	for prober, report := range reports {
+		report.FailedProbes = maps.Clone(report.FailedProbes)
+		maps.DeleteFunc(report.FailedProbes, func(ip netip.Addr, _ ProbeFailure) bool {
+			group := cluster.State.GroupOf(ip)
+			return group == nil || !c.wasRetested(group.Name, prober, cluster.ReportedAt(prober))
+		})
+		filtered[prober] = report
+	}
+	return filtered
+}
+
+// wasRetested reports whether a prober had had time to probe a group under good conditions when its report arrived.
+func (c *probeConditions) wasRetested(group, prober string, reportedAt promise.Instant) bool {
+	heldSince, isHeld := c.heldSince[group]
+	connectedSince, isConnected := c.connectedSince[prober]
+	return isHeld && isConnected && reportedAt.Sub(max(heldSince, connectedSince)) >= retestTime
+}
