@@ -28,6 +28,9 @@ var (
 	errMayNotCampaign = errors.New("this node may not campaign")
 	errMayNotVote     = errors.New("this node may not vote: its disk has lost data or is not verified yet")
 	errDiskStuck      = errors.New("this node cannot lead: its disk hangs or has failed")
+	// errDeposed stops a request that Raft has built after stepping down. It may have the next leader's entries and commit
+	// index, under the old term.
+	errDeposed = errors.New("this node no longer leads")
 )
 
 // transport wraps Raft's network transport and filters what Raft sends and receives. README.md has the reasons.
@@ -122,7 +125,7 @@ func (t *transport) replicatesTo(id raft.ServerID, term uint64) bool {
 // isRefusal reports whether repeating an append is pointless. A follower whose log has diverged needs an append with a newer
 // commit index, and the library passes its error on only as text.
 func isRefusal(err error) bool {
-	return errors.Is(err, errDiskStuck) || strings.Contains(err.Error(), ErrDiverged.Error())
+	return errors.Is(err, errDiskStuck) || errors.Is(err, errDeposed) || strings.Contains(err.Error(), ErrDiverged.Error())
 }
 
 func (t *transport) sendAppend(
@@ -133,6 +136,9 @@ func (t *transport) sendAppend(
 	}
 	request := *args // Raft reuses args
 	t.log.proofFor(args).attachTo(&request)
+	if !t.hasRole(raft.Leader, args.Term) {
+		return errDeposed
+	}
 	sentAt := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, dialTarget(id, target), &request, resp)
 	t.contacts.record(id, sentAt, err)
@@ -172,6 +178,9 @@ func (t *transport) InstallSnapshot(
 	id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
+	if !t.hasRole(raft.Leader, args.Term) {
+		return errDeposed
+	}
 	return t.NetworkTransport.InstallSnapshot(id, dialTarget(id, target), args, resp, data)
 }
 

@@ -92,6 +92,20 @@ func TestOlderSnapshotIsNotInstalledAfterNewer(t *testing.T) {
 	})
 }
 
+// Raft's replication may outlive its term. What it sends then must not reach a follower that is still in that term.
+func TestFormerLeaderSendsNoEntries(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, b, c := threeVoters(t)
+		oldTerm := a.Term()
+		b.lead(a, c)
+		request := &raft.AppendEntriesRequest{Term: oldTerm, PrevLogEntry: 1, PrevLogTerm: 1}
+		err := a.transport.AppendEntries("c", raft.ServerAddress(c.address), request, &raft.AppendEntriesResponse{})
+		if !errors.Is(err, errDeposed) {
+			t.Errorf("AppendEntries() = %v, want %v", err, errDeposed)
+		}
+	})
+}
+
 func TestRetryStale(t *testing.T) {
 	refused := errors.New("connection refused")
 	closed := fmt.Errorf("read: %w", unix.ECONNRESET)
