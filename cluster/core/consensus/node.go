@@ -138,8 +138,9 @@ func (n *Node) IsOnlyVoter() bool {
 }
 
 // CompareLog checks this disk against the end of a peer's log; see [VoteGuard.RolledBack] for the result.
-func (n *Node) CompareLog(peerLog LogPosition) {
-	if n.IsOnlyVoter() {
+// peerVoters are the voters by that log.
+func (n *Node) CompareLog(peerLog LogPosition, peerVoters []string) {
+	if n.IsOnlyVoter() || slices.Equal(peerVoters, []string{n.options.Name}) {
 		n.compareAsOnlyVoter(peerLog)
 	}
 }

@@ -59,6 +59,8 @@ type QueryResponse struct {
 	Committed consensus.LogPosition `json:"committed,omitzero"`
 	// LogEnd is the last entry in the member's log.
 	LogEnd consensus.LogPosition `json:"log_end,omitzero"`
+	// Voters are those of the newest configuration in that log.
+	Voters []string `json:"voters,omitempty"`
 	// DataDirID and Address belong to the member with the node's name. They are empty if there is none.
 	DataDirID string `json:"data_dir_id,omitempty"`
 	Address   string `json:"address,omitempty"`
@@ -96,6 +98,7 @@ func (v *Verifier) HandleQuery(_ context.Context, q Query) (QueryResponse, error
 		Disk:      v.Progress.DiskBefore(q.Node, q.Incarnation),
 		Committed: v.Raft.Committed(),
 		LogEnd:    v.Raft.LastPersisted(),
+		Voters:    v.Raft.VoterNames(),
 	}
 	if !response.Present {
 		response.Config = v.Raft.NewestConfig()
@@ -221,7 +224,7 @@ func (v *Verifier) query(
 		responded[peer.Name] = peer.Name != ""
 		removed = removed || v.provesRemoval(response)
 		v.Raft.Compare(response.Disk.DataDirID, response.Disk.End, response.Committed)
-		v.Raft.CompareLog(response.LogEnd)
+		v.Raft.CompareLog(response.LogEnd, response.Voters)
 		if err := v.Raft.ConfirmCommitted(response.Committed); err != nil {
 			v.Log.Warn("cannot apply the committed entries", "error", err)
 		}

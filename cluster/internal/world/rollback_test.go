@@ -150,6 +150,24 @@ func TestOneOfTwoVotersLosesTheOnlyCopyOfAnEntry(t *testing.T) {
 	})
 }
 
+// The only voter is rolled back to a time when its peer voted too. Both daemons restart, so neither remembers what the
+// disk once had. The peer's log still proves the rollback.
+func TestRollbackOfTheOnlyVoterIsNoticedAfterRestarts(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		voter := w.Leader()
+		learner := w.Hosts(voter)[0]
+		backup := voter.Snapshot()
+		mustCall(voter, api.RoleRequest{Node: learner.Name, Role: "learner"})
+		w.Sleep(5 * time.Second)
+		learner.Stop()
+		voter.RollBack(backup)
+		learner.Start()
+		w.Within(settleTimeout, voter.Name+" names the cause", func() bool { return warns(voter, condition.NoQuorum, "rolled back") })
+		mustCall(learner, api.RecoverRequest{Yes: true, DownFor: time.Minute})
+		rejoinAsAdvised(w, learner, voter)
+	})
+}
+
 // A voter is rolled back to before it granted a long lease. Two of the other voters never granted that lease, so the
 // holder's quorum depends on the voter that has forgotten it.
 func TestRolledBackVoterHonorsLongLease(t *testing.T) {
