@@ -255,7 +255,11 @@ func (m *Manager) start(timer platform.Timer) {
 	m.timer = timer
 	m.running = true
 	m.stepMu.Unlock()
-	m.step(m.applyView)
+	m.step(func() {
+		// A resumed voter saves its state in its first step. The next process trusts only its immediate predecessor's.
+		m.stepVoter(promise.Tick{})
+		m.applyView()
+	})
 }
 
 func (m *Manager) stop() {

@@ -157,6 +157,19 @@ func TestRestartedVotersKeepTheirGrants(t *testing.T) {
 	c.expectThroughout("after b and c have restarted", 2*lease, "a: 1 2")
 }
 
+// A process that ends before it has learned the cluster's state passes its predecessor's grants on.
+func TestGrantsSurviveAShortLivedProcess(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	current := c.replica
+	for _, name := range []string{"b", "c"} {
+		c.replica = &testReplica{Replica: clustertest.ReplicaOf(state.New())}
+		c.node(name).restart()
+		c.replica = current
+		c.node(name).restart()
+	}
+	c.expectThroughout("after b and c have restarted twice", 2*lease, "a: 1 2")
+}
+
 // newClusterInBurst returns a cluster whose node a has begun to claim thousands of addresses, and whose voter b has erased
 // its saved state. The claims bypass the fake host, which supports only a few addresses.
 func newClusterInBurst(t *testing.T) *testCluster {
