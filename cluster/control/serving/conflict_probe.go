@@ -172,11 +172,13 @@ func (p *ConflictProbe) record(probed []netip.Addr, users map[netip.Addr]net.Har
 			delete(p.dueAt, ip)
 			continue
 		}
+		p.dueAt[ip] = retryAt
 		if inUse[ip] == nil {
 			conflicts = append(conflicts, ip)
+			// The other host may merely have been probing too, as a member whose MAC address is not known yet.
+			p.dueAt[ip] = time.Now()
 		}
 		inUse[ip] = users[ip]
-		p.dueAt[ip] = retryAt
 	}
 	p.setInUse(inUse)
 	return conflicts
