@@ -52,6 +52,8 @@ type groupHistory struct {
 	occupiedAt time.Time // a host outside the cluster had the address
 	probedAt   time.Time // a conflict probe began
 	hookRanAt  time.Time // a prepare or release script was running
+	// isProbeUnreported is set while the host that probed last has had no quorum to tell of the result.
+	isProbeUnreported bool
 
 	holder      *Host // the host that served the group last
 	heldSince   time.Time
@@ -269,6 +271,7 @@ func (w *World) recordServed(g *groupHistory, holder *Host) {
 	g.servedAt = now
 	g.excused = excuse{}
 	g.wasExcused = false
+	g.isProbeUnreported = g.isProbeUnreported && w.leaseExcuse(holder, 0).applies()
 }
 
 // checkInterruptions enforces the first rule.

@@ -93,7 +93,7 @@ func (w *World) excuseFor(g *groupHistory) excuse {
 			blocked = longest(blocked, firewallReload.after(h.faults.reloadingAt, 0))
 		}
 	}
-	if g.wasExcused { // The voters have forgotten the holder, so the address is probed like a new one.
+	if g.wasExcused || g.isProbeUnreported { // The voters know of no holder, so the address is probed like a new one.
 		blocked = longest(blocked, newAddress.after(g.probedAt, probeTime))
 	}
 	return longest(w.attribute(first), blocked)

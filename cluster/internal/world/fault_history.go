@@ -36,6 +36,7 @@ type faultHistory struct {
 type hostHistory struct {
 	member    *wiring.Member // the one that ran at the last sample
 	clusterID string         // of the last member that ran
+	view      *state.State   // of the member at the last sample
 
 	longestLog consensus.LogPosition // the most that the disk has ever had
 
@@ -159,7 +160,8 @@ func (w *World) sampleView() {
 		return
 	}
 	// A failover that is in progress continues with the new lease.
-	if previous.ProfileIndex != view.ProfileIndex || w.removesWithoutHandover(previous, view) {
+	isRemoved := func(h *Host) bool { return removesWithoutHandover(previous, view, h) }
+	if previous.ProfileIndex != view.ProfileIndex || slices.ContainsFunc(w.hosts, isRemoved) {
 		w.allowFailover()
 	}
 	// New voters can turn an earlier fault into a partition of a holder.
@@ -182,11 +184,9 @@ func (w *World) isAnotherHostDisturbed(h *Host) bool {
 
 // removesWithoutHandover reports whether the removal of a node begins between two states, although that node has not
 // handed over its groups as `vipctl leave` does. The voters ignore it from then on, so its lease has to expire.
-func (w *World) removesWithoutHandover(before, after *state.State) bool {
+func removesWithoutHandover(before, after *state.State, h *Host) bool {
 	isMember := func(entry *state.Node) bool { return entry != nil && !entry.Leaving }
-	return slices.ContainsFunc(w.hosts, func(h *Host) bool {
-		return isMember(before.Nodes[h.Name]) && !isMember(after.Nodes[h.Name]) && !h.memberStatus().stopping
-	})
+	return isMember(before.Nodes[h.Name]) && !isMember(after.Nodes[h.Name]) && !h.memberStatus().stopping
 }
 
 func (h *Host) sampleFaults(now time.Time) {
@@ -240,6 +240,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.stalledAt, h.disk.latency >= hangingSync || h.disk.broken != nil || h.tcpBlocked+h.connectBlocked > 0)
 	mark(&history.unregisteredAt, !status.registered)
 	if status.member != nil {
+		h.sampleRemovals(status)
 		h.sampleStartupWait(status)
 		h.sampleVoters(now, status)
 		h.sampleAssignments(now, status)
@@ -256,6 +257,23 @@ func (h *Host) sampleFaults(now time.Time) {
 		history.extendRestartHold(now, entry.ExtendedLease, isUp)
 	}
 	h.samplePausedVoters(now)
+}
+
+// sampleRemovals allows a failover when a voter that lags behind learns of the removal of a host that is still active. The
+// removal takes effect only then.
+func (h *Host) sampleRemovals(status memberStatus) {
+	w := h.world
+	before := h.faults.view
+	h.faults.view = status.view
+	if before == nil || before == status.view || !w.history.view.Votes(h.Name) {
+		return
+	}
+	for _, other := range w.Hosts(h) {
+		isActive := len(other.hooks) > 0 || slices.ContainsFunc(w.addresses(), other.serves)
+		if isActive && removesWithoutHandover(before, status.view, other) {
+			w.allowFailover()
+		}
+	}
 }
 
 // samplePausedVoters prolongs a running restart-hold of this host while the clock of another voter stands still.

@@ -25,10 +25,11 @@ func callWithin[Out any](timeout time.Duration, h *Host, request api.Request[Out
 	var none Out
 	w := h.world
 	p := h.running()
-	if p == nil {
+	if p == nil || !p.beginRequest() {
 		return none, fmt.Errorf("no daemon is running on %s", h.Name)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer p.requests.Done()
+	ctx, cancel := context.WithTimeout(p.serving, timeout)
 	defer cancel()
 	if _, isStatus := any(request).(api.StatusRequest); isStatus {
 		return api.Call(ctx, p.node, request) // scenarios poll the status, which would flood the journal

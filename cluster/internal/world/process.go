@@ -32,6 +32,10 @@ type process struct {
 	delayed       []func() // effects that take place when the process continues
 	status        memberStatus
 	helper        *helper
+
+	// A request of vipctl runs in the caller's goroutine, but must not outlive the process.
+	serving  context.Context
+	requests sync.WaitGroup
 }
 
 // start starts the daemon with the data on the host's disk. It returns when the daemon is ready or has failed.
@@ -83,9 +87,16 @@ func (h *Host) start() (*process, error) {
 	p.node = cluster.New(o)
 	ctx, end := context.WithCancel(context.Background())
 	p.end = end
+	serving, stopServing := context.WithCancel(context.Background())
+	p.serving = serving
 	go func() {
 		defer close(p.ended)
-		p.err = errors.Join(p.node.Run(ctx), p.dir.Close())
+		err := p.node.Run(ctx)
+		h.world.mu.Lock()
+		stopServing()
+		h.world.mu.Unlock()
+		p.requests.Wait()
+		p.err = errors.Join(err, p.dir.Close())
 	}()
 	select {
 	case <-ready:
@@ -94,6 +105,17 @@ func (h *Host) start() (*process, error) {
 		end()
 		return nil, p.err
 	}
+}
+
+// beginRequest reports whether the process still accepts a request. If so, the caller must call p.requests.Done.
+func (p *process) beginRequest() bool {
+	p.host.world.mu.Lock()
+	defer p.host.world.mu.Unlock()
+	if p.serving.Err() != nil {
+		return false
+	}
+	p.requests.Add(1)
+	return true
 }
 
 // act performs an externally visible effect of the process. The effect is delayed while the process is stopped, and

@@ -96,6 +96,9 @@ func (k processKernel) Probe(
 	defer w.mu.Unlock()
 	used := map[netip.Addr]net.HardwareAddr{}
 	for _, ip := range ips {
+		if w.history.view != nil && w.leaseExcuse(k.host, checkInterval).applies() {
+			w.groupHistory(ip).isProbeUnreported = true
+		}
 		if w.network.occupied[ip] {
 			used[ip] = net.HardwareAddr{2, 9, 9, 9, 9, 9}
 		}
@@ -127,7 +130,8 @@ func (k processKernel) Resolve(
 		}
 		for _, h := range w.hosts {
 			replies := h.ip == ip || (h.vipsFiltered == 0 && h.serves(ip))
-			if !replies || !cabled(h, k.host) {
+			isPaused := h.kernelTime.rate == 0
+			if !replies || isPaused || !cabled(h, k.host) {
 				continue
 			}
 			_, there := w.network.delay(k.host.ip, h.ip)
