@@ -113,12 +113,15 @@ func NextChange(members []Member, limit int) Change {
 }
 
 // normalize returns a copy of members, sorted by name, and the number that may vote. If an operator has made every
-// remaining member a learner, the roles are ignored, because a cluster cannot work without voters.
+// remaining host a learner, their roles are ignored: a cluster needs a voter that can lead, and a witness never leads for long.
 func normalize(members []Member) (sorted []Member, eligible int) {
 	sorted = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
-	if !slices.ContainsFunc(sorted, Member.mayVote) {
-		for i := range sorted {
-			sorted[i].Role = state.Auto
+	isVotingHost := func(m Member) bool { return m.mayVote() && m.Role != state.Witness }
+	if !slices.ContainsFunc(sorted, isVotingHost) {
+		for i, m := range sorted {
+			if m.Role == state.Learner {
+				sorted[i].Role = state.Auto
+			}
 		}
 	}
 	for _, m := range sorted {

@@ -119,6 +119,22 @@ func TestLastLearnerIsPromoted(t *testing.T) {
 	})
 }
 
+// Both hosts of a pair with a witness are made learners. They keep voting, instead of passing leadership around for ever.
+func TestWitnessIsNeverTheOnlyVoter(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		for _, h := range w.fullNodes() {
+			try(h, api.RoleRequest{Node: h.Name, Role: "learner"})
+		}
+		w.Sleep(recoveryTime)
+		raft := w.Host("a").Node().RunningMember().Raft
+		term := raft.Term()
+		w.Sleep(10 * time.Second)
+		if raft.Term() != term {
+			w.Fail("the term has grown from %d to %d", term, raft.Term())
+		}
+	})
+}
+
 // A join tries all members that the token names. Here one is down, and one is partitioned and does not know the token.
 func TestJoinSkipsUnavailableMembers(t *testing.T) {
 	Play(t, Setup{Hosts: 6, Groups: 1}, func(w *World) {
