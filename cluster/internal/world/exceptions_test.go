@@ -83,9 +83,9 @@ var exceptionCases = map[exception]exceptionCase{
 		third.RollBack(backup)
 		return func() {
 			holder.Start()
-			w.Within(settleTimeout, "the leader has a lease", func() bool { return hasLease(leader) })
+			w.Sleep(failover) // its startup wait
 		}
-	}, failover},
+	}, state.LAN.Renew},
 
 	membershipChange: {Setup{Hosts: 4, Groups: 1}, func(w *World) func() {
 		learner, leader := w.learner(), w.Leader()

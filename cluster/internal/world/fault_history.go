@@ -26,6 +26,7 @@ type faultHistory struct {
 	// worstQuality is the quality of the links, or a worse one that they have had since degradedAt.
 	worstQuality LinkQuality
 	degradedAt   time.Time
+	heavyLossAt  time.Time
 
 	// These cache results until the next sample. Computing them each time would take most of the simulator's time.
 	voterExcuses map[*Host]excuse
@@ -65,6 +66,7 @@ type hostHistory struct {
 	serviceDownAt time.Time
 	serviceUpAt   time.Time
 	portDownAt    time.Time
+	filteredAt    time.Time // the switch port dropped only the virtual IPs
 	portUpAt      time.Time
 	restartHold   holdPeriod // the latest one
 }
@@ -126,6 +128,9 @@ func (w *World) sampleFaults() {
 func (w *World) sampleQuality(now time.Time) {
 	history := &w.history
 	quality := w.network.quality
+	if quality.Loss >= heavyLoss {
+		history.heavyLossAt = now
+	}
 	if now.Sub(history.degradedAt) > w.longestOrdinaryLease() {
 		history.worstQuality = quality
 	}
@@ -252,6 +257,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.serviceDownAt, h.serviceDown.Load())
 	mark(&history.serviceUpAt, !h.serviceDown.Load())
 	mark(&history.portDownAt, h.unplugged+h.vipsFiltered > 0)
+	mark(&history.filteredAt, h.vipsFiltered > 0)
 	mark(&history.portUpAt, h.unplugged == 0)
 	if entry != nil && entry.ExtendedLease != 0 {
 		history.extendRestartHold(now, entry.ExtendedLease, isUp)

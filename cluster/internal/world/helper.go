@@ -111,9 +111,11 @@ func (h *helper) recordPrepare(hook *hookRun, succeeded bool) {
 	host := h.daemon.host
 	host.world.mu.Lock()
 	defer host.world.mu.Unlock()
-	for _, ip := range hook.addresses {
-		host.world.recordPrepare(host, ip, succeeded)
-	}
+	h.daemon.act(func() { // The backoff begins when the daemon learns of the result.
+		for _, ip := range hook.addresses {
+			host.world.recordPrepare(host, ip, succeeded)
+		}
+	})
 }
 
 // start records the start of a script, unless it needs a lease that has ended.

@@ -23,6 +23,7 @@ type memberStatus struct {
 	mayGrant     bool
 	diskFailed   bool
 	diverged     bool
+	blackholes   int           // how many groups the node remembers as blackholed
 	stopping     bool          // the member is handing over its groups, for example because it leaves the cluster
 	maxLease     time.Duration // the longest lease that the voter may have granted, by its disk and its log
 	leaseLeft    time.Duration // of the node's lease, or of its first grant if that ends earlier
@@ -53,6 +54,9 @@ func (p *process) trackMember() {
 func (p *process) setStatus(status memberStatus) {
 	p.host.world.mu.Lock()
 	defer p.host.world.mu.Unlock()
+	if status.blackholes > p.status.blackholes && !p.dead {
+		p.host.checkBlackholeIsReal()
+	}
 	p.status = status
 }
 
@@ -75,11 +79,10 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		mayGrant:     m.Raft.MayPromise(),
 		diskFailed:   m.Raft.DiskErr() != nil,
 		diverged:     m.Raft.Diverged() != nil,
+		blackholes:   len(report.Blackholed),
 		stopping:     report.Stopping,
 		maxLease:     max(m.Stores.Voter.MaxLease(), view.MaxLeaseInUse()),
 		leaseLeft:    -m.Lease.SinceLeaseExpiry(),
-	}
-	if status.newestConfig != previous.newestConfig {
 	}
 	if deadline := m.Gate.Deadline(); deadline != 0 {
 		status.leaseLeft = min(status.leaseLeft, deadline.Sub(m.Clock.Now()))

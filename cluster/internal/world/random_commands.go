@@ -3,6 +3,7 @@ package world
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -19,10 +20,19 @@ type operator struct {
 	// The versions of the specification are encoded as the priority of all groups.
 	version      int
 	ackedVersion int
+	ackedAt      time.Time
+
+	rolledBack atomic.Pointer[rollback] // the latest one, or nil
 
 	removed         map[*Host]bool                 // hosts that may no longer be members
 	hasRemovedANode atomic.Bool                    // in the current schedule
 	undo            map[string]func(at *Host) bool // reverts commands; the key describes the result
+}
+
+// rollback records that a host's disk was restored from a backup.
+type rollback struct {
+	host *Host
+	at   time.Time
 }
 
 func newOperator(w *World, checks bool) *operator {
@@ -135,6 +145,7 @@ func (o *operator) apply(at *Host) bool {
 		return false
 	}
 	o.ackedVersion = o.version
+	o.ackedAt = time.Now()
 	return true
 }
 
@@ -236,8 +247,8 @@ func (o *operator) recoverFromLostEntries() {
 	}
 }
 
-// check fails the scenario if an acknowledged specification is not in effect.
-func (o *operator) check() {
+// check fails the scenario if an acknowledged specification is not in effect. It returns false if that is excused.
+func (o *operator) check() bool {
 	w := o.world
 	for _, h := range w.hosts {
 		var version int
@@ -248,9 +259,27 @@ func (o *operator) check() {
 			}
 			return err == nil
 		})
+		if version < o.ackedVersion && o.mayHaveMissedARollback() {
+			w.note("version %d was lost in a rollback that no node could notice", o.ackedVersion)
+			return false
+		}
 		if version < o.ackedVersion || version > o.version {
 			w.Fail("%s has version %d of the specification; %d was acknowledged, and %d was sent last",
 				h.Name, version, o.ackedVersion, o.version)
 		}
 	}
+	return true
+}
+
+// mayHaveMissedARollback reports whether a disk was rolled back after the last acknowledged version, and every node that could
+// remember what that disk had has restarted since that version.
+func (o *operator) mayHaveMissedARollback() bool {
+	last := o.rolledBack.Load()
+	if last == nil || last.at.Before(o.ackedAt) {
+		return false
+	}
+	o.world.mu.Lock()
+	defer o.world.mu.Unlock()
+	remembers := func(h *Host) bool { return h.faults.startedAt.Before(o.ackedAt) }
+	return !slices.ContainsFunc(o.world.Hosts(last.host), remembers)
 }

@@ -24,6 +24,19 @@ func cabled(a, b *Host) bool {
 	return a != b && a.unplugged == 0 && b.unplugged == 0
 }
 
+// heavyLoss is the share of lost packets from which nine requests in a row may get no reply.
+const heavyLoss = 0.1
+
+// checkBlackholeIsReal fails the scenario unless a host has a reason to take a group for blackholed, which makes that host
+// the group's last choice for good. The caller holds the world's mu.
+func (h *Host) checkBlackholeIsReal() {
+	w := h.world
+	const probingTime = 5 * time.Second
+	if !w.safetyOnly && time.Since(latest(h.faults.filteredAt, w.history.heavyLossAt)) > probingTime {
+		w.fail("%s takes a group for blackholed, although nothing drops its virtual IPs", h.Name)
+	}
+}
+
 // OpenHelloSocket implements platform.Kernel.
 func (k processKernel) OpenHelloSocket(string) (platform.HelloSocket, error) {
 	w := k.host.world

@@ -178,6 +178,5 @@ func TestCutOffProberDoesNotBlameTheHolder(t *testing.T) {
 			repair()
 			w.stays("g1", holder, 10*time.Second)
 		}
-		w.checkNoBlackhole()
 	})
 }
