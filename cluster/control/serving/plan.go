@@ -219,8 +219,12 @@ func rankFor(o observation, g *state.Group) int {
 	place := a.Place(o.node)
 	linksWork := !slices.ContainsFunc(g.Addresses, o.onDeadLink)
 	paused := o.view.Paused != nil
+	mayHoldAsAssigned := place == 0 && linksWork && !o.mustYield(g)
+	isLastResort := o.fitness.Refused[g.Name] != "" && len(a.Next) > 0 && !paused
 	switch {
-	case place == 0 && linksWork && !o.mustYield(g):
+	case mayHoldAsAssigned && isLastResort:
+		return len(a.Next) + 1 // A holder that has just yielded would otherwise compete with its successor.
+	case mayHoldAsAssigned:
 		return promise.Chosen
 	case place > 0 && linksWork && !paused && o.isFitFor(g):
 		return place

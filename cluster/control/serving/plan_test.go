@@ -50,6 +50,15 @@ func TestRankFor(t *testing.T) {
 	}
 }
 
+// A holder that has yielded a group because it is isolated must not get it back ahead of its successors.
+func TestRefusingHolderIsLastInLine(t *testing.T) {
+	g := clustertest.Group("web", "10.0.0.1/24")
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(g))
+	view.Assignments["web"] = &state.Assignment{Holder: "a", Next: []string{"b", "c"}}
+	fitness := placement.NodeHealth{Refused: map[string]string{"web": "it is isolated"}}
+	clustertest.Diff(t, "rank", 3, rankFor(observation{view: view, node: "a", self: view.Nodes["a"], fitness: fitness}, &g))
+}
+
 // expectRanks runs a step, and compares the claimed ranks, by address, and whether another step is scheduled.
 func (s *scene) expectRanks(when string, provisional bool, want map[string]int) {
 	s.t.Helper()
