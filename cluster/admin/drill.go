@@ -55,6 +55,10 @@ func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPla
 		Downtime:      view.Profile.FencedGap(),
 		CrashDowntime: view.Profile.FailoverTime(),
 	}
+	during, afterwards, err := rehearse(ctx, in, plan.Node)
+	if err != nil {
+		return api.DrillPlan{}, err
+	}
 	for _, g := range current.Groups {
 		if g.Holder != plan.Node || g.State == api.GroupBackup {
 			continue
@@ -65,9 +69,7 @@ func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPla
 		}
 		plan.Groups = append(plan.Groups, planFailover(view.Groups[g.Name], g))
 	}
-	if err := predictReturn(ctx, in, &plan); err != nil {
-		return api.DrillPlan{}, err
-	}
+	addMoves(&plan, slices.Concat(during, afterwards))
 	plan.Timeout = drill.Timeout(view, groupNames(plan)) + hookTimeout
 	return plan, nil
 }
@@ -112,15 +114,24 @@ func planFailover(spec *state.Group, g api.GroupStatus) api.PlannedFailover {
 	return failover
 }
 
-// predictReturn adds to a plan where its groups end up once the node is back, and which other groups move.
-func predictReturn(ctx context.Context, in status.Input, plan *api.DrillPlan) error {
+// rehearse predicts the moves while a node is silent, and after its return. It returns an error if a group would have no
+// holder. That can happen although the group would survive a crash: the services on the node keep running, so no other
+// node takes over their roles.
+func rehearse(ctx context.Context, in status.Input, node string) (during, afterwards []placement.Outcome, err error) {
 	ctx, cancel := context.WithTimeout(ctx, simulateTimeout)
 	defer cancel()
-	during, afterwards, err := placement.Rehearse(ctx, in.State, in.Fitness, plan.Node)
-	if err != nil {
-		return err
+	during, afterwards, err = placement.Rehearse(ctx, in.State, in.Fitness, node)
+	for _, move := range during {
+		if move.To == "" {
+			return nil, nil, fmt.Errorf("drill refused: %s would be down: %s", move.Group, move.Reason)
+		}
 	}
-	for _, move := range slices.Concat(during, afterwards) {
+	return during, afterwards, err
+}
+
+// addMoves adds to a plan where its groups end up once the node is back, and which other groups move.
+func addMoves(plan *api.DrillPlan, moves []placement.Outcome) {
+	for _, move := range moves {
 		i := slices.IndexFunc(plan.Groups, func(g api.PlannedFailover) bool { return g.Name == move.Group })
 		if i < 0 {
 			plan.OtherMoves = append(plan.OtherMoves, move)
@@ -129,7 +140,6 @@ func predictReturn(ctx context.Context, in status.Input, plan *api.DrillPlan) er
 		plan.Groups[i].Afterwards = move.To
 		plan.Groups[i].Returns = move.To == plan.Node
 	}
-	return nil
 }
 
 func groupNames(plan api.DrillPlan) []string {

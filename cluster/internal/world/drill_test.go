@@ -143,6 +143,17 @@ func TestDrillIsRefusedOnDegradedCluster(t *testing.T) {
 			func(w *World, _, standby, witness *Host) { w.CutPath(standby, witness) }, "no quorum",
 		},
 		"check fails on the standby": {func(_ *World, _, standby, _ *Host) { standby.SetService(false) }, "check service"},
+		"standby lacks the role": {
+			func(w *World, holder, standby, _ *Host) {
+				role := ServiceCheck()
+				role.About = state.AboutRole
+				standby.SetService(false)
+				g := groupsOf(w.setup)[0]
+				g.Checks = []state.CheckUse{{Name: role.Name}}
+				w.applyWithCheck(holder, g, role)
+			},
+			"g1 would be down",
+		},
 		"failover is paused": {
 			func(w *World, holder, _, _ *Host) {
 				if _, err := call(holder, api.PauseRequest{On: true}); err != nil {
