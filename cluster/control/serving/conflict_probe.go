@@ -16,9 +16,14 @@ import (
 	"vipd/cluster/loop"
 )
 
-// minProbeInterval is the shortest pause before an address that is in use is probed again. Up to the same time is
-// added at random, because two hosts that probe an address simultaneously each take the other for its user.
-const minProbeInterval = time.Second
+const (
+	// minProbeInterval is the shortest pause before an address is probed again once its conflict is confirmed. Up to the same
+	// time is added at random, because two hosts that probe an address simultaneously each take the other for its user.
+	minProbeInterval = time.Second
+	// probeSpacing is the time between the starts of two probes. It limits how many sockets are open at once while thousands of
+	// grants arrive.
+	probeSpacing = 20 * time.Millisecond
+)
 
 // ProbeFunc returns the MAC addresses of the hosts that use any of the given addresses on an interface's network. It
 // ignores simultaneous probes from the MAC addresses in members.
@@ -70,6 +75,7 @@ func (p *ConflictProbe) Run(ctx context.Context) error {
 		due, wait := p.takeDue()
 		if len(due) > 0 {
 			probes.Go(func() { p.probe(ctx, due) })
+			loop.Sleep(ctx, probeSpacing)
 		}
 		return wait
 	})
@@ -78,7 +84,7 @@ func (p *ConflictProbe) Run(ctx context.Context) error {
 }
 
 // takeDue returns the addresses to probe now, by interface, and the time until the next one is due. It does not return
-// them again while their probe is running.
+// them again while their probe is running, unless they are revoked and granted anew.
 func (p *ConflictProbe) takeDue() (due map[string][]netip.Addr, wait time.Duration) {
 	due = p.Unprobed()
 	now := time.Now()

@@ -139,6 +139,8 @@ func mergeLinkLocal(wants []promise.Want) []promise.Want {
 type planner struct {
 	ages    addressAges
 	partial map[string]partialGrant // by group
+	// yielded has the generation of the assignment in which the node has offered each group to its successors.
+	yielded map[string]uint64
 }
 
 // partialGrant records how many of a group's addresses a successor has been granted, and since when.
@@ -160,8 +162,12 @@ func (p *planner) plan(o observation) plan {
 func (p *planner) claimGroups(o observation, result *plan) {
 	previous := p.partial
 	p.partial = map[string]partialGrant{}
+	p.recordYields(o)
 	for name, g := range o.groups {
 		rank := rankFor(o, g)
+		if _, hasYielded := p.yielded[name]; hasYielded && rank == promise.Chosen {
+			rank = len(o.view.Assignments[name].Next) + 1 // The node would otherwise compete with its successor.
+		}
 		if part, ok := partialGrantOf(o, g, previous[name]); ok && rank > promise.Chosen {
 			// Voters grant single addresses, so a successor receives those for which the holder's claims were late.
 			// Nothing else would reunite the group, so the successor withdraws its claims for one step.
@@ -198,6 +204,21 @@ func (p *planner) claimGroups(o observation, result *plan) {
 	}
 }
 
+// recordYields remembers the groups that the node has had to yield, until it stops refusing them or they are reassigned.
+func (p *planner) recordYields(o observation) {
+	previous := p.yielded
+	p.yielded = map[string]uint64{}
+	for name := range o.fitness.Refused {
+		g := o.groups[name]
+		if g == nil || o.view.Paused != nil {
+			continue
+		}
+		if generation := o.view.Assignments[name].Generation; o.mustYield(g) || previous[name] == generation {
+			p.yielded[name] = generation
+		}
+	}
+}
+
 // holderMayNotHaveClaimed reports whether a successor has to hold back its claim to an address.
 //
 // Nodes learn of a new address, and of the end of an outage, at different times. Successors therefore wait for one lease,
@@ -219,12 +240,8 @@ func rankFor(o observation, g *state.Group) int {
 	place := a.Place(o.node)
 	linksWork := !slices.ContainsFunc(g.Addresses, o.onDeadLink)
 	paused := o.view.Paused != nil
-	mayHoldAsAssigned := place == 0 && linksWork && !o.mustYield(g)
-	isLastResort := o.fitness.Refused[g.Name] != "" && len(a.Next) > 0 && !paused
 	switch {
-	case mayHoldAsAssigned && isLastResort:
-		return len(a.Next) + 1 // A holder that has just yielded would otherwise compete with its successor.
-	case mayHoldAsAssigned:
+	case place == 0 && linksWork && !o.mustYield(g):
 		return promise.Chosen
 	case place > 0 && linksWork && !paused && o.isFitFor(g):
 		return place

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"vipd/cluster/control/placement"
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
@@ -50,13 +51,26 @@ func TestRankFor(t *testing.T) {
 	}
 }
 
-// A holder that has yielded a group because it is isolated must not get it back ahead of its successors.
-func TestRefusingHolderIsLastInLine(t *testing.T) {
+// A holder that has yielded a group because it is isolated must not get it back ahead of its successors. It still claims a
+// new assignment, which the leader makes only if no other node can do better.
+func TestHolderThatHasYieldedIsLastInLine(t *testing.T) {
 	g := clustertest.Group("web", "10.0.0.1/24")
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(g))
-	view.Assignments["web"] = &state.Assignment{Holder: "a", Next: []string{"b", "c"}}
-	fitness := placement.NodeHealth{Refused: map[string]string{"web": "it is isolated"}}
-	clustertest.Diff(t, "rank", 3, rankFor(observation{view: view, node: "a", self: view.Nodes["a"], fitness: fitness}, &g))
+	o := observation{
+		now: promise.Instant(time.Hour), view: view, node: "a", self: view.Nodes["a"], groups: view.Groups,
+		fitness: placement.NodeHealth{Refused: map[string]string{"web": "it is isolated"}},
+	}
+	var p planner
+	expect := func(when string, generation uint64, granted map[netip.Addr]lease.Grant, want int) {
+		t.Helper()
+		view.Assignments["web"] = &state.Assignment{Holder: "a", Next: []string{"b", "c"}, Generation: generation}
+		o.granted = granted
+		o.now = o.now.Add(time.Minute)
+		clustertest.Diff(t, "rank "+when, want, p.plan(o).claims[0].Rank)
+	}
+	expect("while it holds the group", 5, map[netip.Addr]lease.Grant{g.IPs()[0]: {}}, promise.Leave)
+	expect("after it has yielded", 5, nil, 3)
+	expect("in a new assignment", 6, nil, promise.Chosen)
 }
 
 // expectRanks runs a step, and compares the claimed ranks, by address, and whether another step is scheduled.
