@@ -116,6 +116,10 @@ func (h handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Pr
 		if slices.Equal(h.Replica.View().Voters.Names, []string{r.Node}) {
 			return api.MemberResult{}, fmt.Errorf("%s is the only voter: promote another node first", r.Node)
 		}
+		if isLastPossibleLeader(h.Replica.View(), r.Node) {
+			return api.MemberResult{}, fmt.Errorf("%s is the only host that may vote, and a witness cannot lead: "+
+				"give another host the role auto or voter first", r.Node)
+		}
 	}
 	if target.Wanted != role {
 		if err := h.Proposer.Commit(ctx, state.Command{SetRole: &state.SetRole{Node: r.Node, Role: role}}); err != nil {
@@ -136,6 +140,16 @@ func (h handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Pr
 	}
 	view := h.Replica.View()
 	return api.MemberResult{Node: r.Node, Role: string(view.RoleOf(r.Node)), Voters: view.Voters.Names}, nil
+}
+
+// isLastPossibleLeader reports whether all members except one are witnesses, learners by choice, or leaving.
+func isLastPossibleLeader(view *state.State, node string) bool {
+	for name, n := range view.Nodes {
+		if name != node && !n.IsWitness() && !n.Leaving && n.Wanted != state.Learner {
+			return false
+		}
+	}
+	return true
 }
 
 // Voters returns the voters, after changing their target number if the request says so.

@@ -69,7 +69,7 @@ func (c *ctl) roleCommand() *cobra.Command {
 		Long: `role sets the role of a member:
 
   voter     it always votes; if it fails, no other member replaces it
-  learner   it can hold addresses, and does not vote unless no other member can
+  learner   it can hold addresses, and does not vote unless no other host can
   witness   it votes, but never holds addresses; use it as the third voter beside two nodes
   auto      the cluster decides; see vipctl voters
 

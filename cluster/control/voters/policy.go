@@ -97,7 +97,7 @@ func NextChange(members []Member, limit int) Change {
 			voters++
 		}
 	}
-	wanted := Wanted(eligible, limit)
+	wanted := Wanted(eligible, effectiveLimit(members, limit))
 	learner, found := promotionCandidate(members)
 	switch {
 	case found && learner.mustVote():
@@ -130,6 +130,20 @@ func normalize(members []Member) (sorted []Member, eligible int) {
 		}
 	}
 	return sorted, eligible
+}
+
+// effectiveLimit raises an operator's limit until it leaves room for a host besides the witnesses, which always vote.
+func effectiveLimit(members []Member, limit int) int {
+	witnesses := 0
+	for _, m := range members {
+		if m.Role == state.Witness && !m.Leaving {
+			witnesses++
+		}
+	}
+	if limit == 0 || limit > witnesses {
+		return limit
+	}
+	return (witnesses + 1) | 1 // the next odd number
 }
 
 // promotionCandidate returns the learner to promote next: one that must vote, or else the first by name.
@@ -188,6 +202,6 @@ func MembersOf(view *state.State) []Member {
 
 // WantedIn returns how many members will vote once all have caught up.
 func WantedIn(view *state.State) int {
-	_, eligible := normalize(MembersOf(view))
-	return Wanted(eligible, view.Voting.Limit)
+	members, eligible := normalize(MembersOf(view))
+	return Wanted(eligible, effectiveLimit(members, view.Voting.Limit))
 }

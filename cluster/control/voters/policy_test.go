@@ -106,6 +106,8 @@ func TestNextChange(t *testing.T) {
 		{"a leader with the role learner transfers leadership",
 			"a:votes,fit,leads,want-learner b:votes,fit", 0,
 			Change{TransferFirst: true, Reason: "its role is learner"}},
+		{"a limit does not leave the witness alone", "a:votes,fit,leads b:votes,fit c:votes,fit,want-witness", 1, Change{}},
+		{"neither do roles", "a:votes,fit,leads,want-learner c:votes,fit,want-witness", 0, Change{}},
 		{"the only voter is never demoted", "a:votes,fit,leads,want-learner", 0, Change{}},
 		{"a learner is promoted if the last eligible node leaves",
 			"a:votes,fit,leads,leaving b:fit,want-learner", 0, Change{Promote: "b", Reason: "too few voters"}},
