@@ -9,7 +9,8 @@ import (
 	"vipd/cluster/loop"
 )
 
-// retestTime is how long a prober takes to withdraw a failure that has ended. It probes such an address on every tick.
+// retestTime is how long a prober takes to withdraw a failure that has ended. It probes such an address on every tick,
+// unless it has a backlog of hundreds.
 const retestTime = 2 * loop.Tick
 
 // probeConditions records since when a failed probe of this node's addresses has been able to mean that they are blackholed.
@@ -26,7 +27,7 @@ type probeConditions struct {
 func (c *probeConditions) update(cluster Cluster, holds map[string]uint64, reports map[string]Report) {
 	now := cluster.Now
 	before := *c
-	if wasStalled := now.Sub(c.updatedAt) > retestTime; wasStalled {
+	if wasStalled := now.Sub(c.updatedAt) > MaxReportAge; wasStalled {
 		before = probeConditions{}
 	}
 	since := func(known map[string]promise.Instant, name string) promise.Instant {
@@ -62,7 +63,7 @@ func (c *probeConditions) withoutStaleFailures(cluster Cluster, reports map[stri
 	return filtered
 }
 
-// wasRetested reports whether a prober had had time to probe a group under good conditions when its report arrived.
+// wasRetested reports whether a prober had enough time to probe a group under good conditions when its report arrived.
 func (c *probeConditions) wasRetested(group, prober string, reportedAt promise.Instant) bool {
 	heldSince, isHeld := c.heldSince[group]
 	connectedSince, isConnected := c.connectedSince[prober]

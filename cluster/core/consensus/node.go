@@ -138,7 +138,7 @@ func (n *Node) IsOnlyVoter() bool {
 }
 
 // CompareLog checks this disk against the end of a peer's log; see [VoteGuard.RolledBack] for the result.
-// peerVoters are the voters by that log.
+// peerVoters are the voters according to that log.
 func (n *Node) CompareLog(peerLog LogPosition, peerVoters []string) {
 	if n.IsOnlyVoter() || slices.Equal(peerVoters, []string{n.options.Name}) {
 		n.compareAsOnlyVoter(peerLog)

@@ -357,6 +357,11 @@ func (t *transport) skipAppliedSnapshot(rpc raft.RPC) bool {
 		return false
 	}
 	term := r.CurrentTerm()
+	own := t.log.at(args.LastLogIndex)
+	if args.Term >= term && own.index == args.LastLogIndex && own.term != 0 && own.term != args.LastLogTerm {
+		rpc.Respond(nil, t.disk.MarkDiverged(fmt.Errorf("%w: the leader's snapshot has another entry %d", ErrDiverged, own.index)))
+		return true
+	}
 	rpc.Respond(&raft.InstallSnapshotResponse{Term: term, Success: args.Term == term}, nil)
 	return true
 }
