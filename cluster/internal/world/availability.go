@@ -229,7 +229,7 @@ func (w *World) followGroup(g *groupHistory) {
 func (w *World) followPlace(h *Host, g *groupHistory) {
 	now := time.Now()
 	own := g.hosts[h]
-	if isPaused := h.kernelTime.rate == 0; isPaused && own.backsOffUntil.After(now) {
+	if h.isPaused() && own.backsOffUntil.After(now) {
 		own.backsOffUntil = own.backsOffUntil.Add(checkInterval)
 	}
 	view := h.memberStatus().view

@@ -70,7 +70,7 @@ func (s *situation) verdictsFor(status api.Status) map[conditionKey]verdict {
 		}
 	}
 	verdicts[conditionKey{condition.NoQuorum, observer.Name}] = judged(!s.reachesQuorum(observer), false)
-	verdicts[conditionKey{condition.NoLeader, ""}] = judged(false, status.Leader == "")
+	verdicts[conditionKey{condition.NoLeader, ""}] = judged(status.Quorum && status.Leader == "", status.Leader == "")
 	verdicts[conditionKey{condition.Paused, ""}] = judged(observer.memberStatus().view.Paused != nil, false)
 	return verdicts
 }
@@ -112,17 +112,20 @@ func (s *situation) nodeVerdicts(observer, h *Host) map[condition.Code]verdict {
 		return s.reachesQuorum(sender) && s.network.cuts[route{sender.ip, h.ip}] > 0
 	})
 	tcpFails := isSevered || someHost(func(other *Host) bool { return other.connectBlocked > 0 })
+	cannotConnect := someHost(func(other *Host) bool { return other != h && !s.down[other] && other.connectBlocked > 0 })
+	isHeard := s.network.cuts[route{h.ip, observer.ip}] == 0 && s.history.view.Votes(observer.Name)
+	renewsInVain := !isDown && isHeard && !s.reachesQuorum(h)
 	segmentFails := isSevered || someHost(func(other *Host) bool { return other.unplugged > 0 })
 
 	return map[condition.Code]verdict{
 		condition.NodeFailed:           judged(knows && isDown && !s.stoppedCleanly[h], isDown || isSevered),
 		condition.NodeStopped:          judged(knows && s.stoppedCleanly[h], s.stoppedCleanly[h]),
 		condition.NodeUnreachable:      judged(false, !hasQuorum && (isDown || isSevered)),
-		condition.NodeWithoutLease:     judged(false, !isDown && (!s.reachesQuorum(h) || isSevered)),
+		condition.NodeWithoutLease:     judged(hasQuorum && renewsInVain, !isDown && (!s.reachesQuorum(h) || isSevered)),
 		condition.NodeDrained:          judged(observer.memberStatus().view.Nodes[h.Name].Drained, false),
 		condition.CheckFailing:         judged(knowsHost && h.serviceDown.Load(), h.serviceDown.Load()),
 		condition.UDPBlocked:           judged(h == observer && hasQuorum && missesRenewals, isSevered),
-		condition.TCPBlocked:           judged(false, tcpFails),
+		condition.TCPBlocked:           judged(knows && !isDown && cannotConnect, tcpFails),
 		condition.SegmentIsolated:      judged(knowsHost && h.unplugged > 0 && standbys > 1, segmentFails),
 		condition.DiskFailed:           judged(knows && !isDown && h.disk.broken != nil, h.disk.broken != nil),
 		condition.SinglePointOfFailure: judged(knowsHost && isOnlyHolder, len(s.repairs) > 0 || s.hasFailedALink),

@@ -259,6 +259,17 @@ func TestNoExceptionApplies(t *testing.T) {
 	}
 }
 
+// On a lossy link, a node is excused for losing its lease only if its datagrams really get lost. Here the links lose few, and
+// the node stops renewing for a reason of its own.
+func TestPacketLossIsNoLossOfQuorum(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		w.Degrade(LinkQuality{Loss: 0.01, Delay: healthyLink.Delay})
+		w.Sleep(5 * time.Second)
+		w.Holder("g1").Node().RunningMember().Services().Network.Silence(true)
+		w.expectReport("10.0.1.1", 2*failover)
+	})
+}
+
 // A holder that drops its address for an instant is reported.
 func TestBlinkIsReported(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {

@@ -38,8 +38,11 @@ type hostHistory struct {
 	member    *wiring.Member // the one that ran at the last sample
 	clusterID string         // of the last member that ran
 	view      *state.State   // of the member at the last sample
+	sampledAt time.Time
 
 	longestLog consensus.LogPosition // the most that the disk has ever had
+
+	lostDatagrams []time.Time // when lossy links dropped the latest ones from or to the host
 
 	isUp       bool
 	downAt     time.Time // the daemon was not running as a member, or received no datagrams
@@ -76,7 +79,6 @@ type holdPeriod struct {
 	from, to time.Time
 	// stoodStill is for how long the virtual machine of some voter was paused in that time. Its grants last that much longer.
 	stoodStill time.Duration
-	sampledAt  time.Time
 }
 
 // fault applies a change that begins or ends a fault, and notes it in the journal.
@@ -232,7 +234,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	if inDrill || status.diverged {
 		h.world.allowFailover()
 	}
-	if isUp && h.world.linksCanCostALease() && status.isAboutToLapse(h.world.history.view.Profile) {
+	if isUp && status.isAboutToLapse(h.world.history.view.Profile) && h.world.linksHaveCostALease(h) {
 		history.lapsedAt = now
 		h.world.allowFailover()
 	}
@@ -262,7 +264,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	if entry != nil && entry.ExtendedLease != 0 {
 		history.extendRestartHold(now, entry.ExtendedLease, isUp)
 	}
-	h.samplePausedVoters(now)
+	h.sampleClocks(now)
 }
 
 // sampleRemovals allows a failover when a voter that lags behind learns of the removal of a host that is still active. The
@@ -282,20 +284,20 @@ func (h *Host) sampleRemovals(status memberStatus) {
 	}
 }
 
-// samplePausedVoters prolongs a running restart-hold of this host while the clock of another voter stands still.
-func (h *Host) samplePausedVoters(now time.Time) {
+// sampleClocks prolongs the waits that depend on a clock which stands still, because its virtual machine is paused: this
+// voter's startup wait, and this host's restart-hold on any other voter.
+func (h *Host) sampleClocks(now time.Time) {
 	w := h.world
-	hold := &h.faults.restartHold
-	if hold.from.IsZero() || now.After(w.restartHoldEnd(h)) {
-		return
+	history := &h.faults
+	elapsed := min(now.Sub(history.sampledAt), checkInterval)
+	history.sampledAt = now
+	if h.isPaused() && history.waitsUntil.After(now) {
+		history.waitsUntil = history.waitsUntil.Add(elapsed)
 	}
-	isPausedVoter := func(other *Host) bool {
-		return other != h && other.kernelTime.rate == 0 && w.history.view.Votes(other.Name)
+	isPausedVoter := func(other *Host) bool { return other != h && other.isPaused() && w.history.view.Votes(other.Name) }
+	if now.Before(w.restartHoldEnd(h)) && slices.ContainsFunc(w.hosts, isPausedVoter) {
+		history.restartHold.stoodStill += elapsed
 	}
-	if slices.ContainsFunc(w.hosts, isPausedVoter) {
-		hold.stoodStill += now.Sub(hold.sampledAt)
-	}
-	hold.sampledAt = now
 }
 
 // sampleStartupWait records how long a voter may wait. It decides that when it has registered, from its disk and the log.
@@ -347,7 +349,7 @@ func (h *Host) sampleAssignments(now time.Time, status memberStatus) {
 func (h *hostHistory) extendRestartHold(now time.Time, lease time.Duration, isUp bool) {
 	switch {
 	case h.restartHold.to.Before(now.Add(-lease)):
-		h.restartHold = holdPeriod{from: now, to: now.Add(lease), sampledAt: now}
+		h.restartHold = holdPeriod{from: now, to: now.Add(lease)}
 	case isUp:
 		h.restartHold.to = latest(h.restartHold.to, now.Add(lease))
 	}
@@ -374,11 +376,22 @@ func (w *World) slowestDelay() time.Duration {
 	return slowest + w.history.worstQuality.Delay
 }
 
-// linksCanCostALease reports whether the links lose or delay enough packets for a fence to close between two renewals.
-// The caller holds mu.
-func (w *World) linksCanCostALease() bool {
+// noteLostDatagram records that a lossy link has dropped a datagram. The caller holds mu.
+func (w *World) noteLostDatagram(from, to netip.Addr) {
+	for _, h := range w.hosts {
+		if h.ip == from || h.ip == to {
+			h.faults.lostDatagrams = append(h.faults.lostDatagrams, time.Now())
+		}
+	}
+}
+
+// linksHaveCostALease reports whether the links have just lost or delayed enough of a host's datagrams for its fence to close
+// between two renewals. The caller holds mu.
+func (w *World) linksHaveCostALease(h *Host) bool {
 	profile := w.history.view.Profile
-	longestGap := time.Duration(1+w.lostAttempts())*profile.Renew + 2*w.slowestDelay()
+	isOld := func(at time.Time) bool { return time.Since(at) > w.longestOrdinaryLease() }
+	h.faults.lostDatagrams = slices.DeleteFunc(h.faults.lostDatagrams, isOld)
+	longestGap := time.Duration(1+len(h.faults.lostDatagrams))*profile.Renew + 2*w.slowestDelay()
 	return longestGap > profile.Lease*3/4
 }
 

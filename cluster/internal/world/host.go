@@ -246,8 +246,11 @@ func (h *Host) occupies(ip netip.Addr) bool {
 // runsHookFor reports whether a prepare or release script is running for an address. The caller holds the world's mu.
 func (h *Host) runsHookFor(ip netip.Addr) bool {
 	isForIP := func(run *hookRun) bool { return slices.Contains(run.addresses, ip) }
-	return h.kernelTime.rate != 0 && slices.ContainsFunc(h.hooks, isForIP)
+	return !h.isPaused() && slices.ContainsFunc(h.hooks, isForIP)
 }
+
+// isPaused reports whether the machine is paused or suspended. The caller holds the world's mu.
+func (h *Host) isPaused() bool { return h.kernelTime.rate == 0 }
 
 // notifyWatchers tells the daemon that the host's addresses have changed. The caller holds the world's mu.
 func (h *Host) notifyWatchers() {

@@ -33,6 +33,9 @@ func TestPredictionsComeTrue(t *testing.T) {
 				}
 				p := predictions{w}
 				p.checkApply(groups)
+				if seed%3 == 0 {
+					p.checkFailingService(groups, random)
+				}
 				p.checkDrill()
 				p.checkUnpin(w.fullNodes()[random.IntN(len(w.fullNodes()))])
 				p.checkCrash(w.fullNodes()[random.IntN(len(w.fullNodes()))])
@@ -109,6 +112,26 @@ func (p predictions) checkApply(groups []state.Group) {
 	}
 }
 
+// checkFailingService gives the groups a check, with or without a weight, and makes it fail on one host for the rest of the test.
+func (p predictions) checkFailingService(groups []state.Group, random *rand.Rand) {
+	at := p.Host("a")
+	service := ServiceCheck()
+	for i := range groups {
+		groups[i].Checks = []state.CheckUse{{Name: service.Name}}
+		if groups[i].Preempt && random.IntN(2) == 0 {
+			groups[i].Checks[0].Weight = -20
+		}
+	}
+	mustCall(at, api.ApplyRequest{Groups: groups, Checks: []state.Check{service}, Force: true})
+	p.Sleep(settledAfter)
+
+	victim := p.fullNodes()[random.IntN(len(p.fullNodes()))]
+	failing := []api.CheckAt{{Node: victim.Name, Check: service.Name}}
+	predicted := p.after(mustCall(at, api.SimulateRequest{ChecksFail: failing}).Groups)
+	victim.SetService(false)
+	p.expect("simulate --check-fails", predicted)
+}
+
 func (p predictions) checkDrill() {
 	at := p.Host("a")
 	plan, err := call(at, api.DrillPlanRequest{Group: "g1"})
@@ -155,7 +178,9 @@ func (p predictions) checkCrash(victim *Host) {
 
 	for group := range before {
 		namesGroup := func(o api.Outage) bool { return o.Node == victim.Name && slices.Contains(o.Groups, group) }
-		if isDown := predicted[group] == ""; isDown != slices.ContainsFunc(status.FaultTolerance.Outages, namesGroup) {
+		successor := predicted[group]
+		isDown := successor == "" || (successor != before[group] && p.Host(successor).serviceDown.Load())
+		if isDown != slices.ContainsFunc(status.FaultTolerance.Outages, namesGroup) {
 			p.Fail("the fault tolerance was %+v, but the holders are %v", status.FaultTolerance, predicted)
 		}
 	}

@@ -143,8 +143,7 @@ func (k processKernel) Resolve(
 		}
 		for _, h := range w.hosts {
 			replies := h.ip == ip || (h.vipsFiltered == 0 && h.serves(ip))
-			isPaused := h.kernelTime.rate == 0
-			if !replies || isPaused || !cabled(h, k.host) {
+			if !replies || h.isPaused() || !cabled(h, k.host) {
 				continue
 			}
 			_, there := w.network.delay(k.host.ip, h.ip)

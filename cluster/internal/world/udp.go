@@ -117,6 +117,8 @@ func (n *network) send(p packet, to netip.AddrPort) {
 	for range copies {
 		if delay, ok := n.delay(p.from.Addr(), to.Addr()); ok {
 			time.AfterFunc(delay, func() { n.arrive(p, to) })
+		} else if n.quality.Loss > 0 {
+			n.world.noteLostDatagram(p.from.Addr(), to.Addr())
 		}
 	}
 }
