@@ -18,6 +18,7 @@ func TestLongAnsibleGuide(t *testing.T) {
 	s.prepareForAnsible()
 	s.part("guide", s.page("docs/guides/ansible.md").follow)
 	s.part("restart", s.restartWithAnsible)
+	s.part("quorum", s.refuseRestartWithoutQuorum)
 	s.part("limit", s.joinWithAnsible)
 }
 
@@ -49,6 +50,25 @@ func (s *scenario) restartWithAnsible() {
 	if changes := seen.Address(virtual).Changes; len(changes) > 0 {
 		s.Errorf("the VIP moved: %+v", changes)
 	}
+}
+
+// With the witness down, the role refuses to restart a host, and names the variable that overrides that.
+func (s *scenario) refuseRestartWithoutQuorum() {
+	standby := s.hosts[1]
+	control := s.hosts[2]
+	const process = "systemctl show -P MainPID vipd"
+	before := standby.run(process)
+	control.run("systemctl stop vipd && sed -i 's/format: json/format: text/' ~/cluster/vipd.yml")
+	report := control.run(playbook + "--limit host2 2>&1 || true")
+	if !strings.Contains(report, "set vipd_force=true") || standby.run(process) != before {
+		s.Fatalf("the role has not refused the restart:\n%s", report)
+	}
+
+	control.run(playbook + "--limit host2 -e vipd_force=true")
+	if standby.run(process) == before {
+		s.Error("vipd_force has not restarted the daemon")
+	}
+	control.run("systemctl start vipd && vipctl status --wait --timeout 1m")
 }
 
 // A run that is limited to a new host never creates a second cluster, even if the members are unreachable.

@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"golang.org/x/sys/unix"
 )
 
 // TestHosts follows three hosts from installation to upgrade. Each part continues from the state of the previous one.
@@ -89,30 +89,36 @@ WantedBy=multi-user.target
 	s.hosts[0].run("systemctl disable --now slow && rm /etc/systemd/system/slow.service")
 }
 
-// sendRequests sends HTTP requests to the VIP until the returned function is called. That function checks that the
-// service never refused connections for longer than limit.
+// sendRequests sends HTTP requests to the VIP until the returned function is called. That function checks that requests
+// never failed for longer than limit. With a limit of 0, it accepts only isolated timeouts, which a busy machine causes.
 func (s *scenario) sendRequests() (check func(limit time.Duration)) {
 	ctx, stop := context.WithCancel(s.Context())
-	longest := make(chan time.Duration, 1)
-	go func() {
-		var worst time.Duration
-		var refusedSince time.Time
+	var longest time.Duration
+	var refusal error // the last failure other than a timeout
+	var client sync.WaitGroup
+	client.Go(func() {
+		var failingSince time.Time
 		for ticks := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-ticks {
-			if err := s.Lab.Client.Do(requestPage); !errors.Is(err, unix.ECONNREFUSED) {
-				refusedSince = time.Time{}
-			} else if refusedSince.IsZero() {
-				refusedSince = time.Now()
-			} else {
-				worst = max(worst, time.Since(refusedSince))
+			err := s.Lab.Client.Do(requestPage)
+			if timeout, isNetError := errors.AsType[net.Error](err); err != nil && (!isNetError || !timeout.Timeout()) {
+				refusal = err
+			}
+			switch {
+			case err == nil:
+				failingSince = time.Time{}
+			case failingSince.IsZero():
+				failingSince = time.Now()
+			default:
+				longest = max(longest, time.Since(failingSince))
 			}
 		}
-		longest <- worst
-	}()
+	})
 	return func(limit time.Duration) {
 		s.Helper()
 		stop()
-		if worst := <-longest; worst > limit {
-			s.Errorf("the service refused connections for %v, want at most %v", worst, limit)
+		client.Wait()
+		if longest > limit || (limit == 0 && refusal != nil) {
+			s.Errorf("requests failed for %v, want at most %v; the last error other than a timeout: %v", longest, limit, refusal)
 		}
 	}
 }
@@ -264,6 +270,7 @@ func (s *scenario) upgradeHolder() {
 		dpkg-deb -Znone -b /tmp/new vipd_NEW.deb`)
 	w := s.watch()
 	before := time.Now()
+	checkRequests := s.sendRequests()
 	steps := s.document("docs/operations.md", "## Upgrade or restart").block("apt install")
 	h.run("export DEBIAN_FRONTEND=noninteractive; " + steps)
 	h.run(`set -e
@@ -271,6 +278,7 @@ func (s *scenario) upgradeHolder() {
 		grep -q 'rack: a' /etc/vipd/vipd.yaml
 		[ /proc/$(systemctl show -P MainPID vipd)/exe -ef /usr/sbin/vipd ]`)
 	w.awaitHolder("host1")
+	checkRequests(0)
 	if lost := w.Lost(virtual, before); lost > 0 {
 		s.Errorf("%d pings were lost, want none", lost)
 	}

@@ -33,11 +33,12 @@ func TestPredictionsComeTrue(t *testing.T) {
 				}
 				p := predictions{w}
 				p.checkApply(groups)
-				if seed%3 == 0 {
-					p.checkFailingService(groups, random)
-				}
 				p.checkDrill()
 				p.checkUnpin(w.fullNodes()[random.IntN(len(w.fullNodes()))])
+				if seed%3 == 0 {
+					w.judgeOnlySafety() // The availability check does not know how sets and weights interact.
+					p.checkFailingService(groups, random)
+				}
 				p.checkCrash(w.fullNodes()[random.IntN(len(w.fullNodes()))])
 			}).report(t, replay)
 		})
@@ -116,11 +117,9 @@ func (p predictions) checkApply(groups []state.Group) {
 func (p predictions) checkFailingService(groups []state.Group, random *rand.Rand) {
 	at := p.Host("a")
 	service := ServiceCheck()
+	weight := -20 * random.IntN(2)
 	for i := range groups {
-		groups[i].Checks = []state.CheckUse{{Name: service.Name}}
-		if groups[i].Preempt && random.IntN(2) == 0 {
-			groups[i].Checks[0].Weight = -20
-		}
+		groups[i].Checks = []state.CheckUse{{Name: service.Name, Weight: weight}}
 	}
 	mustCall(at, api.ApplyRequest{Groups: groups, Checks: []state.Check{service}, Force: true})
 	p.Sleep(settledAfter)
