@@ -53,7 +53,7 @@ func TestPlannedMoveWaitsForTheNewHoldersClaim(t *testing.T) {
 	s.expectClaim("while serving", 1, false)         // the former holder is now the first successor
 	s.challenge()
 	s.expectStep("once b has claimed it", removeFirst...)
-	s.expectClaim("after the release", 1, false)
+	s.expectClaim("during the release", promise.None, false)
 }
 
 func TestStopGivesTheAddressBack(t *testing.T) {
@@ -80,7 +80,7 @@ func TestHandoverWaitsForTheScripts(t *testing.T) {
 
 		s.endScript(releaseErr)
 		s.expectStep("after release")
-		s.expectClaim("after release", promise.Leave, false)
+		s.expectClaim("after release", promise.None, false)
 		clustertest.Diff(t, "idle after release", true, s.reconciler.IsIdle())
 		failed := condition.List(s.reconciler.Status().Conditions).Has(condition.ReleaseFailed, "web")
 		clustertest.Diff(t, "failure reported", releaseErr != nil, failed)

@@ -178,7 +178,10 @@ func (p *planner) claimGroups(o observation, result *plan) {
 				p.partial[name] = part
 			}
 		}
-		if o.fallback == nil && (rank == promise.None || slices.ContainsFunc(g.Addresses, o.isChallenged)) {
+		if slices.ContainsFunc(g.Addresses, o.isChallenged) {
+			rank = promise.None
+		}
+		if o.fallback == nil && rank == promise.None {
 			result.leaving[name] = true
 		}
 

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// successorTimeout is how long a holder waits for the successor that the log names before it corrects the log.
+	// successorTimeout is how long a holder waits for the successor that the log names before it corrects the log. It
+	// waits at least two leases, because a successor behind a cut link needs one to prove that it is alive.
 	successorTimeout = 2 * time.Second
 
 	// recoveryTime is how long it can take to elect a leader and place the groups after quorum has returned.
@@ -160,7 +161,7 @@ func (t *takeoverTracker) unrecorded(view *state.State, node string, now promise
 		orphaned := a.Holder == "" && a.Place(node) > 0
 		// Each assignment gets its own timeout. Otherwise this node and the leader could overrule each other in a loop.
 		isSuperseded := tenure.supersededAt != 0 && tenure.supersededBy == a.Generation
-		successorOverdue := isSuperseded && now.Sub(tenure.supersededAt) > successorTimeout
+		successorOverdue := isSuperseded && now.Sub(tenure.supersededAt) > max(successorTimeout, 2*view.Profile.Lease)
 		if a.Generation != tenure.Generation && !successorOverdue && !orphaned {
 			continue
 		}

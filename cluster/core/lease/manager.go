@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,12 +119,13 @@ type Manager struct {
 	suspensions *platform.Suspensions
 	loopback    []promise.Message // messages from this node to itself
 
-	client        *promise.Client
-	timing        promise.Timing  // of the client's renewals; zero until the view has caught up
-	removing      []netip.Addr    // revoked addresses that the host may still serve
-	fenceArmedAt  promise.Instant // when refreshFence last acted
-	configIndex   uint64          // the voter configuration that the client used in the previous step
-	carriedExpiry promise.Instant // the expiry of the lease under the configuration before that
+	client         *promise.Client
+	timing         promise.Timing                 // of the client's renewals; zero until the view has caught up
+	removing       []netip.Addr                   // revoked addresses that the host may still serve
+	fenceArmedAt   promise.Instant                // when refreshFence last acted
+	configIndex    uint64                         // the voter configuration that the client used in the previous step
+	carriedExpiry  promise.Instant                // the expiry of the lease under the configuration before that
+	contestedSince map[netip.Addr]promise.Instant // see publishChallenged
 
 	voter      *promise.Voter  // nil until startVoter creates it
 	amnesiaAt  promise.Instant // when this voter lost track of earlier grants: at its start, or on resume
@@ -525,8 +527,27 @@ func (m *Manager) stepClient(event promise.ClientEvent) {
 	m.publishLease()
 }
 
+// publishChallenged updates the result of Challenged.
+//
+// If the link between the holder and the challenger is cut, only the voter that reaches both can report the claim. A voter
+// keeps the claims of a dead node for just one lease, so a report that lasts longer is as good as a quorum's.
 func (m *Manager) publishChallenged() {
 	challenged := m.client.Challenged()
+	previous := m.contestedSince
+	m.contestedSince = nil
+	for _, ip := range m.client.Contested() {
+		if m.contestedSince == nil {
+			m.contestedSince = map[netip.Addr]promise.Instant{}
+		}
+		m.contestedSince[ip] = cmp.Or(previous[ip], m.now)
+		if m.now.Sub(m.contestedSince[ip]) <= m.timing.PromiseDuration(m.timing.Lease) {
+			continue
+		}
+		if challenged == nil {
+			challenged = map[netip.Addr]bool{}
+		}
+		challenged[ip] = true
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !maps.Equal(challenged, m.challenged) {
@@ -841,8 +862,8 @@ func (m *Manager) SinceLeaseExpiry() time.Duration {
 	return m.options.Clock.Now().Sub(expiry)
 }
 
-// Challenged returns the addresses that this node retains although another node has been chosen for them; see
-// [promise.Want.Retain]. Gate.Changed is notified when the result changes. The caller must not modify it.
+// Challenged returns the addresses that this node still has although another node is waiting for them: it retains them (see
+// [promise.Want.Retain]), or too few voters reach both nodes. Gate.Changed is notified when the result changes. The caller must not modify it.
 func (m *Manager) Challenged() map[netip.Addr]bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -195,6 +195,16 @@ func (c *Client) Challenged() map[netip.Addr]bool {
 	return challenged
 }
 
+// Contested returns the held addresses for which any voter reports a challenger, even if no quorum does.
+func (c *Client) Contested() (contested []netip.Addr) {
+	for ip, reporters := range c.preemptedAt {
+		if reporters != 0 && c.addresses[ip].held {
+			contested = append(contested, ip)
+		}
+	}
+	return contested
+}
+
 // Settled reports whether a quorum of the voters has acknowledged every claim and release.
 func (c *Client) Settled() bool {
 	return c.isQuorum(func(p *peer) bool { return p.session != 0 && p.claimsAcked >= c.claims.last })

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/api"
 	"vipd/cluster/core/state"
 	"vipd/e2e/need"
 )
@@ -90,5 +91,19 @@ func TestStandbyDiesWhileWitnessBoots(t *testing.T) {
 			w.startAndSettle(standby)
 			w.Sleep(5 * time.Second)
 		}
+	})
+}
+
+// The hosts reach only the witness, so no quorum can tell the holder of the other host's claim. The group still moves, after
+// one lease and without an outage.
+func TestPlannedMoveAcrossACutLink(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		holder := w.Holder("g1")
+		standby := w.Hosts(holder, w.Host("c"))[0]
+		w.CutPath(holder, standby)
+		w.Sleep(5 * time.Second)
+		mustCall(holder, api.DrainRequest{Node: holder.Name, On: true})
+		w.awaitHolder("g1", standby, handoverTime)
+		w.stays("g1", standby, 10*time.Second)
 	})
 }
