@@ -285,7 +285,7 @@ func (c *Client) handle(now Instant, event ClientEvent) {
 	case TimingChanged:
 		if event.Timing != c.timing {
 			c.timing = event.Timing
-			c.headStart = min(c.headStart, c.timing.Renew)
+			c.headStart = min(c.headStart, c.timing.Renew, c.timing.Lease/6)
 			c.renewNow = true
 		}
 	case VotersCommitted:

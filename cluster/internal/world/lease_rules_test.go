@@ -221,3 +221,23 @@ func TestSlowVoterAfterTheLeaseWasShortened(t *testing.T) {
 		})
 	}
 }
+
+// The holder depends on a distant witness, because the standby is in its startup wait. Its last long lease then gives way to
+// short ones, which leave little more than a renewal interval.
+func TestShorterProfileWithADistantWitness(t *testing.T) {
+	for phase := range time.Duration(4) {
+		Play(t, pairWithWitness, func(w *World) {
+			holder := w.Host("a")
+			witness := []*Host{w.Host("c")}
+			w.Move("g1", holder)
+			setProfile(w, holder, state.WAN)
+			w.Delay(w.fullNodes(), witness, 45*time.Millisecond)
+			w.Delay(witness, w.fullNodes(), 45*time.Millisecond)
+			w.Sleep(5*time.Second + phase*25*time.Millisecond)
+			w.Host("b").PowerOff()
+			w.Host("b").Start()
+			setProfile(w, holder, state.Fast)
+			w.stays("g1", holder, 5*time.Second)
+		})
+	}
+}
