@@ -47,7 +47,8 @@ type ProbeFailure struct {
 // the current reports.
 //
 // Only nodes that exchange hellos on the interface qualify; the others cannot send there, or must not. A node that is
-// known to be cut off does not qualify either, because its failures would say nothing about the holder.
+// known to be cut off does not qualify either, because its failures would say nothing about the holder. Neither does one
+// that exchanges no reports with the holder.
 //
 // Nodes that receive the holder's hellos are preferred. If there are none, the network may not pass hellos, and nodes
 // that receive no hellos at all probe instead. A node that receives only the hellos of others is on a different network.
@@ -59,8 +60,10 @@ func Probers(view *state.State, reports map[string]Report, iface, holder string)
 	for _, name := range slices.Concat(names[start:], names[:start]) {
 		_, listens := reports[name].MissingHellos[iface]
 		hasNetwork := reports[name].Interfaces[iface] == "" && reports[name].IsolatedOn[iface] == 0
+		exchangesReports := !slices.Contains(reports[name].UDPUnreachable, holder) &&
+			!slices.Contains(reports[holder].UDPUnreachable, name)
 		switch node := view.Nodes[name]; {
-		case name == holder || !listens || !hasNetwork || !node.Live():
+		case name == holder || !listens || !hasNetwork || !exchangesReports || !node.Live():
 		case node.IsWitness():
 			witnesses = append(witnesses, name)
 		default:

@@ -235,9 +235,25 @@ func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cl
 		p.markWorking(now)
 	case slices.ContainsFunc(peers, func(test health.NeighborTest) bool { return test.Reached }):
 		p.strike()
+	case isMissedByMainPart(cluster.State, cluster.Current(), s.opts.Node, p.iface):
+		p.strike()
 	default:
 		p.strikes = 0 // no node reaches a neighbour, so the whole network may be down
 	}
+}
+
+// isMissedByMainPart reports whether a peer misses this node's hellos and sees no tie. That peer is in a main part with nodes
+// whose reports do not reach this one.
+func isMissedByMainPart(view *state.State, reports map[string]health.Report, self, iface string) bool {
+	for peer, report := range reports {
+		_, isTied := report.NeighborTests[iface]
+		_, isIsolated := report.IsolatedOn[iface]
+		missesOnlySelf := slices.Equal(report.MissingHellos[iface], []string{self})
+		if missesOnlySelf && !isTied && !isIsolated && view.Nodes[peer].Live() {
+			return true
+		}
+	}
+	return false
 }
 
 // peerTests returns the neighbour tests of the live peers that share a group on iface with self. Other peers may be on

@@ -180,3 +180,17 @@ func TestCutOffProberDoesNotBlameTheHolder(t *testing.T) {
 		}
 	})
 }
+
+// The holder is already cut off from one of its two peers when its port fails, or begins to drop the virtual IP.
+func TestPortFailsWhileALinkIsCut(t *testing.T) {
+	for _, fail := range []func(*World, *Host) func(){(*World).Unplug, (*World).FilterVIPs} {
+		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+			enableProbes(w)
+			holder := w.Holder("g1")
+			w.CutPath(holder, w.Hosts(holder)[0])
+			w.Sleep(10 * time.Second)
+			fail(w, holder)
+			w.awaitTakeover("g1", holder, 10*time.Second)
+		})
+	}
+}
