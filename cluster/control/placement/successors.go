@@ -31,12 +31,14 @@ func Successors(s *state.State, h Health) map[string][]string {
 			if first != "" {
 				candidates = append(candidates, first)
 			}
+			priorities := map[string]int{}
 			for _, c := range holders.rank(s, h, s.Groups[group], maxSuccessors+1) {
+				priorities[c.Node] = c.Priority
 				if c.Eligible && !c.Refused && c.Node != holder && c.Node != first {
 					candidates = append(candidates, c.Node)
 				}
 			}
-			if !isUpToDate(s.Assignments[group].Next, candidates) {
+			if !isUpToDate(s.Assignments[group].Next, candidates, priorities) {
 				changed[group] = slices.Clone(candidates[:min(len(candidates), maxSuccessors)])
 			}
 		}
@@ -45,13 +47,14 @@ func Successors(s *state.State, h Health) map[string][]string {
 }
 
 // isUpToDate reports whether a list of successors starts with the best candidate and is filled with other candidates.
-// The order after the first entry is ignored, which avoids rewriting every list whenever the load shifts.
-func isUpToDate(successors, candidates []string) bool {
+// After the first entry, the order among nodes of equal priority is ignored, which avoids rewriting every list whenever the
+// load shifts.
+func isUpToDate(successors, candidates []string, priorities map[string]int) bool {
 	if len(successors) != min(len(candidates), maxSuccessors) {
 		return false
 	}
-	for _, node := range successors {
-		if !slices.Contains(candidates, node) {
+	for i, node := range successors {
+		if !slices.Contains(candidates, node) || priorities[node] != priorities[candidates[i]] {
 			return false
 		}
 	}

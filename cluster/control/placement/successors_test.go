@@ -58,8 +58,10 @@ func TestSuccessors(t *testing.T) {
 		},
 		{"the first successor is wrong",
 			newCluster(3).group("a", "n1", priorities(110, 90, 100)).next("a", "n2", "n3"), "a: n3 n2"},
-		{"the order after the first does not matter",
-			newCluster(4).group("a", "n1", priorities(110, 100, 90, 80)).next("a", "n2", "n4", "n3"), ""},
+		{"after the first, the order of equals does not matter",
+			newCluster(4).group("a", "n1", priorities(110, 100, 90, 90)).next("a", "n2", "n4", "n3"), ""},
+		{"a lower priority does",
+			newCluster(4).group("a", "n1", priorities(110, 100, 90, 80)).next("a", "n2", "n4", "n3"), "a: n2 n3 n4"},
 		{
 			"the list is limited to four", newCluster(7).group("a", "n1", priorities(7, 6, 5, 4, 3, 2, 1)),
 			"a: n2 n3 n4 n5",
