@@ -81,6 +81,7 @@ func (s *Scheduler) step(ctx context.Context) time.Duration {
 	s.Log.Debug("scheduling", "command", cmd.Name(), "moves", cmd.Assign, "successors", cmd.SetSuccessors)
 	err := s.Commit(ctx, *cmd)
 	if err == nil {
+		s.logFailures(cmd.Ended)
 		return 0 // one change may require another
 	}
 	if !errors.Is(err, state.ErrNotLeader) {
@@ -89,13 +90,20 @@ func (s *Scheduler) step(ctx context.Context) time.Duration {
 	return proposalRetry
 }
 
+// logFailures logs the nodes that a committed command has declared failed. ended may be nil.
+func (s *Scheduler) logFailures(ended *state.Ended) {
+	if ended == nil {
+		return
+	}
+	for _, process := range ended.Processes {
+		s.Log.Info("node declared failed", "member", process.Node)
+	}
+}
+
 // decide returns the one command that is due, or nil and the delay until the next decision.
 func (s *Scheduler) decide(cluster health.Cluster) (*state.Command, time.Duration) {
 	view := cluster.State
 	if failed := s.Nodes.Failed(cluster); len(failed) > 0 {
-		for _, process := range failed {
-			s.Log.Info("node declared failed", "member", process.Node)
-		}
 		return &state.Command{Ended: &state.Ended{Processes: failed, Failed: true}}, 0
 	}
 	if view.Paused.Over(time.Now()) {

@@ -303,6 +303,8 @@ func (s *situation) compare(status api.Status) {
 		case api.GroupUnverified:
 			// Where a probe is possible, "unverified" would be an evasion.
 			consistent = consistent && (!truth.probed || len(s.severed) > 0)
+			// A node cannot know that a holder from which it receives nothing has lost its lease.
+			consistent = consistent || (truth.holder == "" && s.isCut(s.Host(g.Holder), s.Host(status.Node)))
 		case api.GroupUnknown:
 			consistent = !status.Quorum
 		}

@@ -50,8 +50,11 @@ type Outages struct {
 
 // timeline is what this node has seen of one group.
 type timeline struct {
-	last    period
-	current status.Service
+	last period
+	// beforeLast is the period before last, which this node first saw at lastSeenAt.
+	beforeLast period
+	lastSeenAt promise.Instant
+	current    status.Service
 	// problem is why the group has not worked on this node since the last period, and heldHere is set if it was here.
 	problem  string
 	heldHere bool
@@ -155,6 +158,11 @@ func (o *Outages) advance(t *timeline, view *state.State, group string, service 
 	previous := t.current
 	t.current = service
 	isHere := service.Holder == o.opts.Node
+	// A node that serves a group for a moment records no outage, and after a stall its report may be stale altogether.
+	hasEnded := previous.Works && (!service.Works || service.Holder != previous.Holder)
+	if hasEnded && previous.Holder != o.opts.Node && t.last.until.Sub(t.lastSeenAt) < view.Profile.Renew {
+		t.last = t.beforeLast
+	}
 	switch {
 	case service.State == api.GroupBackup:
 		*t = timeline{current: service} // Nothing is known about the clients of a router outside the cluster.
@@ -172,7 +180,7 @@ func (o *Outages) advance(t *timeline, view *state.State, group string, service 
 		if sawItBegin := t.last.holder != "" || previous.State == api.GroupDown || isHere; sawItBegin {
 			next.from = next.until // The snapshot lags behind by up to that much.
 		}
-		*t = timeline{last: next, current: service}
+		*t = timeline{last: next, beforeLast: t.last, lastSeenAt: now, current: service}
 	}
 }
 

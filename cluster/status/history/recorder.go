@@ -95,6 +95,10 @@ func (r *Recorder) step(ctx context.Context) time.Duration {
 	}
 	now := cluster.Now
 	untilMeasured := r.measure(cluster)
+	// Until the log names this process, it may yet commit a batch of the previous one under the same sequence number.
+	if cluster.State.Nodes[r.opts.Node].Incarnation != cluster.Own().Incarnation {
+		return untilMeasured
+	}
 	batch, untilUndamped := r.compose(cluster)
 	if batch == nil {
 		r.dueSince = 0
@@ -194,6 +198,9 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 		active.Why = state.Reason{Cause: state.NodeUnhealthy, Node: r.opts.Node, Detail: ended.problem}
 	case ended.after.holder != "" && ended.after.holder != r.opts.Node:
 		active.Why = state.Reason{Cause: state.NodeFailed, Node: ended.after.holder}
+	case ended.after.holder == "" && t.Gap > 0:
+		// This process has not seen the outage begin, so the group has been down since its predecessor ended.
+		active.Why = state.Reason{Cause: state.NodeFailed, Node: r.opts.Node}
 	}
 	return active
 }
