@@ -271,13 +271,17 @@ func (c *cluster) sharesMAC(iface, holder string) string {
 
 // hasProber reports whether a node other than the holder is able to send probes on an interface.
 func (c *cluster) hasProber(iface, holder string) bool {
-	return slices.ContainsFunc(c.nodeNames, func(node string) bool {
-		report := c.report(node)
-		_, listens := report.MissingHellos[iface]
-		working := c.State.Nodes[node].Live() && c.isReporting(node) && !health.MayBeUnaware(*report, holder)
-		hasNetwork := report.Interfaces[iface] == "" && report.IsolatedOn[iface] == 0
-		return node != holder && working && listens && hasNetwork
-	})
+	reports := c.currentReports()
+	return slices.ContainsFunc(c.probers(iface, holder), func(node string) bool { return !health.MayBeUnaware(reports[node], holder) })
+}
+
+// probers returns the result of [health.Probers], which is the same for all groups of a holder on an interface.
+func (c *cluster) probers(iface, holder string) []string {
+	key := [2]string{iface, holder}
+	if _, known := c.knownProbers[key]; !known {
+		c.knownProbers[key] = health.Probers(c.State, c.currentReports(), iface, holder)
+	}
+	return c.knownProbers[key]
 }
 
 func (c *cluster) judgeFailedProbes(g *group, verdict *health.ProbeVerdict) {

@@ -180,6 +180,7 @@ type cluster struct {
 	groups     map[string]*group
 	// currentReports returns the reports of the nodes that are reporting.
 	currentReports func() map[string]health.Report
+	knownProbers   map[[2]string][]string // by interface and holder
 }
 
 func newCluster(in Input) *cluster {
@@ -189,6 +190,7 @@ func newCluster(in Input) *cluster {
 	}
 	c.nodeNames = slices.Sorted(maps.Keys(in.State.Nodes))
 	c.currentReports = sync.OnceValue(c.collectReports)
+	c.knownProbers = map[[2]string][]string{}
 	c.groupNames = in.State.Catalog().Names
 	for _, name := range c.nodeNames {
 		c.nodes[name] = c.liveness(name)

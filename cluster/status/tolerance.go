@@ -51,7 +51,10 @@ func (c *cluster) faultTolerance(groups []string) *api.FaultTolerance {
 			tolerance.Outages = append(tolerance.Outages, c.outagesWithout(groups, node, Crash)...)
 		}
 	}
-	mayBeDown := func(name string) bool { return !c.groups[name].state.Up() || c.Probes[name].AllFailed() }
+	mayBeDown := func(name string) bool {
+		g := c.groups[name]
+		return !g.state.Up() || c.Probes[name].AllFailed() || !c.isReporting(g.holder)
+	}
 	if slices.ContainsFunc(groups, mayBeDown) || len(tolerance.Outages) > 0 {
 		return tolerance
 	}

@@ -115,7 +115,9 @@ func (s *situation) nodeVerdicts(observer, h *Host) map[condition.Code]verdict {
 	cannotConnect := someHost(func(other *Host) bool { return other != h && !s.down[other] && other.connectBlocked > 0 })
 	isHeard := s.network.cuts[route{h.ip, observer.ip}] == 0 && s.history.view.Votes(observer.Name)
 	renewsInVain := !isDown && isHeard && !s.reachesQuorum(h)
-	segmentFails := isSevered || someHost(func(other *Host) bool { return other.unplugged > 0 })
+	// A host cannot tell the end of all its peers from the failure of its own port.
+	isAlone := !slices.ContainsFunc(s.fullNodes(), func(other *Host) bool { return other != h && !s.down[other] })
+	segmentFails := isSevered || isAlone || someHost(func(other *Host) bool { return other.unplugged > 0 })
 
 	return map[condition.Code]verdict{
 		condition.NodeFailed:           judged(knows && isDown && !s.stoppedCleanly[h], isDown || isSevered),

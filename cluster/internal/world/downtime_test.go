@@ -38,17 +38,23 @@ type trueOutage struct {
 type recording struct {
 	host   *Host
 	member *wiring.Member
+	age    time.Duration // since the end of the outage
 	// couldCommitFor is how long that daemon has had a working disk and a leader since.
 	couldCommitFor time.Duration
 	// isLost is set if the daemon stopped too early. The history documents that limit.
 	isLost bool
 }
 
-func (r *recording) follow(s *situation) {
+// follow is called on each sample with the current holder, or nil.
+func (r *recording) follow(s *situation, holder *Host) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.host == nil || r.couldCommitFor > placementTime {
 		return
+	}
+	r.age += clientInterval
+	if holder != nil && holder != r.host && r.age < state.LAN.Renew { // The first host served only for a moment.
+		*r = recording{host: holder, age: r.age}
 	}
 	hasLeader := slices.ContainsFunc(s.hosts, func(h *Host) bool { return !s.down[h] && !h.memberStatus().leadsSince.IsZero() })
 	status := r.host.memberStatus()
@@ -86,7 +92,7 @@ func (s *situation) watchGroup(group string) (stop func() []trueOutage) {
 				outages[len(outages)-1].recording = recording{host: s.Host(truth.holder)}
 			}
 			for i := range outages {
-				outages[i].recording.follow(s)
+				outages[i].recording.follow(s, s.Holder(group))
 			}
 			wasUp = isUp
 			if isUp {
