@@ -251,7 +251,7 @@ func (w *World) followPlace(h *Host, g *groupHistory) {
 		otherPlace := own.assignment.Place(other.Name)
 		return otherPlace > 0 && otherPlace < place && !w.hostExcuse(other, g).applies()
 	}
-	if h == g.holder || (place >= 0 && !slices.ContainsFunc(w.hosts, isAhead)) {
+	if h == g.holder || h.runsHookFor(g.address) || (place >= 0 && !slices.ContainsFunc(w.hosts, isAhead)) {
 		own.firstInLineAt = now
 	}
 }
