@@ -535,12 +535,12 @@ func (m *Manager) publishChallenged() {
 	challenged := m.client.Challenged()
 	previous := m.contestedSince
 	m.contestedSince = nil
-	for _, ip := range m.client.Contested() {
+	for ip, confirmedAt := range m.client.Contested() {
 		if m.contestedSince == nil {
 			m.contestedSince = map[netip.Addr]promise.Instant{}
 		}
 		m.contestedSince[ip] = cmp.Or(previous[ip], m.now)
-		if m.now.Sub(m.contestedSince[ip]) <= m.timing.PromiseDuration(m.timing.Lease) {
+		if min(confirmedAt, m.now).Sub(m.contestedSince[ip]) <= m.timing.PromiseDuration(m.timing.Lease) {
 			continue
 		}
 		if challenged == nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -155,6 +156,27 @@ func TestRestartedVotersKeepTheirGrants(t *testing.T) {
 	c.node("b").restart()
 	c.node("c").restart()
 	c.expectThroughout("after b and c have restarted", 2*lease, "a: 1 2")
+}
+
+// Only the challenger's own voter reports its claim, and then that host dies. The report grows older than a lease, but proves
+// nothing.
+func TestStaleReportIsNoChallenge(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	b := c.node("b")
+	b.want(2, promise.Chosen, "1 2")
+	c.run(time.Millisecond)
+	c.inFlight = slices.DeleteFunc(c.inFlight, func(d datagram) bool {
+		_, isRenewal := d.message.(promise.RenewMessage)
+		return d.from == b && isRenewal
+	})
+	c.run(time.Millisecond)
+	b.partitioned = true
+	c.run(handover)
+	clustertest.Diff(t, "addresses that a voter reports as contested", 2, len(c.node("a").contestedSince))
+	for range 2 * lease / renew {
+		c.run(renew)
+		clustertest.Diff(t, "challenged addresses", 0, len(c.node("a").Challenged()))
+	}
 }
 
 // A process that ends before it has learned the cluster's state passes its predecessor's grants on.

@@ -195,11 +195,19 @@ func (c *Client) Challenged() map[netip.Addr]bool {
 	return challenged
 }
 
-// Contested returns the held addresses for which any voter reports a challenger, even if no quorum does.
-func (c *Client) Contested() (contested []netip.Addr) {
+// Contested returns the held addresses for which any voter reports a challenger, even if no quorum does, or nil. Each maps to
+// the time at which the client sent the latest request that such a voter has acknowledged.
+func (c *Client) Contested() map[netip.Addr]Instant {
+	var contested map[netip.Addr]Instant
 	for ip, reporters := range c.preemptedAt {
-		if reporters != 0 && c.addresses[ip].held {
-			contested = append(contested, ip)
+		for _, p := range c.peers {
+			if reporters&p.bit == 0 || !c.addresses[ip].held {
+				continue
+			}
+			if contested == nil {
+				contested = map[netip.Addr]Instant{}
+			}
+			contested[ip] = max(contested[ip], p.expiry.Add(-c.timing.Lease))
 		}
 	}
 	return contested
