@@ -41,20 +41,18 @@ type Outages struct {
 	wake  chan struct{}
 	ended loop.Topic // is notified when this node has ended an outage
 
-	mu        sync.Mutex
-	sampledAt promise.Instant
-	seenLoss  promise.Instant // the start of the latest loss of the lease at that time
-	groups    map[string]*timeline
-	finished  []outage
+	mu             sync.Mutex
+	firstSampledAt promise.Instant
+	sampledAt      promise.Instant
+	seenLoss       promise.Instant // the start of the latest loss of the lease at that time
+	groups         map[string]*timeline
+	finished       []outage
 }
 
 // timeline is what this node has seen of one group.
 type timeline struct {
-	last period
-	// beforeLast is the period before last, which this node first saw at lastSeenAt.
-	beforeLast period
-	lastSeenAt promise.Instant
-	current    status.Service
+	last    period
+	current status.Service
 	// problem is why the group has not worked on this node since the last period, and heldHere is set if it was here.
 	problem  string
 	heldHere bool
@@ -106,6 +104,7 @@ func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, now promise.Ins
 	defer o.mu.Unlock()
 	// A node that was stalled or has no quorum cannot tell what has happened since its previous snapshot.
 	isContinuous := in.Local.Lease > 0 && now.Sub(o.sampledAt) <= 2*loop.Tick
+	o.firstSampledAt = cmp.Or(o.firstSampledAt, now)
 	o.sampledAt = now
 	// After a stall, a node can regain its lease and its groups before the next snapshot.
 	missedLoss := loss.Since != o.seenLoss && loss.Duration() > 0
@@ -158,10 +157,11 @@ func (o *Outages) advance(t *timeline, view *state.State, group string, service 
 	previous := t.current
 	t.current = service
 	isHere := service.Holder == o.opts.Node
-	// A node that serves a group for a moment records no outage, and after a stall its report may be stale altogether.
-	hasEnded := previous.Works && (!service.Works || service.Holder != previous.Holder)
-	if hasEnded && previous.Holder != o.opts.Node && t.last.until.Sub(t.lastSeenAt) < view.Profile.Renew {
-		t.last = t.beforeLast
+	// When hosts return together, the first report that a new process receives may be a stale one, from a holder that was
+	// stalled. The end of that holder then looks like an orderly handover.
+	hasEnded := previous.Works && previous.Holder != o.opts.Node && (!service.Works || service.Holder != previous.Holder)
+	if hasEnded && t.last.isOrderly && t.last.until.Sub(o.firstSampledAt) < view.Profile.Renew {
+		t.last = period{}
 	}
 	switch {
 	case service.State == api.GroupBackup:
@@ -180,7 +180,7 @@ func (o *Outages) advance(t *timeline, view *state.State, group string, service 
 		if sawItBegin := t.last.holder != "" || previous.State == api.GroupDown || isHere; sawItBegin {
 			next.from = next.until // The snapshot lags behind by up to that much.
 		}
-		*t = timeline{last: next, beforeLast: t.last, lastSeenAt: now, current: service}
+		*t = timeline{last: next, current: service}
 	}
 }
 
