@@ -102,7 +102,7 @@ func (s Status) diagnoseMember(f *findings, m MemberStatus) {
 		f.add(SeverityWarning, m.Name, "ip link set "+m.Name+" up", "administratively down")
 	case !m.Carrier:
 		f.add(SeverityWarning, m.Name, "check the cable and the switch port", "no carrier")
-	case s.Monitor == "arp_interval" && m.Link == "down":
+	case s.Monitor == "arp_interval" && m.Link != "up":
 		f.add(SeverityWarning, m.Name, "check the port's VLAN, the switch's uplink and the ARP targets",
 			"has a carrier, but gets no ARP replies from %s", s.ARPTargets)
 	case m.Link == "down":

@@ -69,6 +69,9 @@ func (s Status) usable(m MemberStatus) bool {
 		return m.Carrier
 	case m.LACP != nil && s.LACP != nil && m.LACP.Aggregator != s.LACP.Aggregator:
 		return false
+	case s.Monitor == "arp_interval":
+		// While no member gets replies, the kernel tries one after another, and they alternate between back and fail.
+		return m.Link == "up"
 	}
 	return m.Link == "up" || m.Link == "fail"
 }

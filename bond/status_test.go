@@ -242,3 +242,15 @@ func TestStatusJSON(t *testing.T) {
 		t.Errorf("JSON (-want +got):\n%s", diff)
 	}
 }
+
+// With ARP monitoring, the state fail does not mean that a member is within down_delay (bond_ab_arp_inspect).
+func TestMembersThatTheKernelProbesInVainAreUnusable(t *testing.T) {
+	s := healthy(func(s *Status) {
+		s.Monitor = "arp_interval"
+		s.Members[0].Link = "fail"
+		s.Members[1].Link = "back"
+	})
+	if usable := s.Usable(); usable != 0 {
+		t.Errorf("Usable() = %d, want 0", usable)
+	}
+}
