@@ -111,6 +111,7 @@ test-release: ## test installation, upgrade, downgrade and removal on systemd ho
 	$(E2E) -run TestLongRelease -v ./e2e/systemd
 
 # Tests named TestLong... are too slow for `make test`. The last command follows the README on a bare Debian.
+# The packages run one at a time, because a test of the fence can stall a CPU for longer than vipd's watchdog allows.
 test-long: package overlay ## run the slow tests: large clusters, exhaustive searches, the guides, a bare Debian (needs root; hours)
 	@.ci/setup long
 	$(SIMULATE) -run '^TestLong'

@@ -122,10 +122,11 @@ func (h *host) reboot() {
 	h.boot()
 }
 
-// journal returns the tail of vipd's log. It also works on a host that is off.
+// journal returns the tail of vipd's log, which is long enough for the goroutine dump after a crash. It also works on a
+// host that is off.
 func (h *host) journal() string {
 	dir := filepath.Join(h.Dir, "disk/var/log/journal")
-	out, err := exec.Command("journalctl", "-D", dir, "-u", "vipd", "-n", "100").CombinedOutput()
+	out, err := exec.Command("journalctl", "-D", dir, "-u", "vipd", "-n", "3000", "-o", "short-precise").CombinedOutput()
 	if err != nil {
 		return err.Error()
 	}
