@@ -18,8 +18,8 @@ import (
 const (
 	proposalRetry = 20 * time.Millisecond
 
-	// orphanGrace is how long the leader leaves a group that has lost its holder to the group's successors. It is
-	// shorter than the default lease: after all hosts have restarted, the successors wait that long, and their order
+	// orphanGrace is how long the leader leaves a group to its successors once the holder has failed or yields. It
+	// is shorter than the default lease: after all hosts have restarted, the successors wait that long, and their order
 	// reflects only who stopped last.
 	orphanGrace = 750 * time.Millisecond
 )
@@ -121,11 +121,15 @@ func (s *Scheduler) decide(cluster health.Cluster) (*state.Command, time.Duratio
 	now := cluster.Now
 	plan := placement.Decide(view, fitness, time.Duration(now), s.preemptions)
 	s.preemptions = plan.Pending
-	graceLeft := s.deferOrphans(view, fitness.Starting(view), &plan, now)
+	deferred, graceLeft := s.deferOrphans(view, fitness, &plan, now)
 	if len(plan.Moves) > 0 {
 		return &state.Command{Assign: &state.Assign{Moves: plan.Moves}}, 0
 	}
-	if successors := placement.Successors(view, fitness); len(successors) > 0 {
+	successors := placement.Successors(view, fitness)
+	for _, group := range deferred {
+		delete(successors, group) // The line must not change while the first node in it takes over.
+	}
+	if len(successors) > 0 {
 		return &state.Command{SetSuccessors: &state.SetSuccessors{Next: successors}}, 0
 	}
 
@@ -146,30 +150,40 @@ func (s *Scheduler) decide(cluster health.Cluster) (*state.Command, time.Duratio
 // a successor, that node has probably taken over already and is about to record it. And while nodes are starting, the
 // first one up would get every group.
 //
-// It returns the time until the first deferred group is due, or zero if it deferred none.
+// A group that its holder yields is deferred too. Nodes learn of a new assignment at different times, and the voters
+// would give the group to the first successor that had learned of it.
+//
+// It returns the deferred groups, and the time until the first one is due, or zero if there is none.
 func (s *Scheduler) deferOrphans(
-	view *state.State, nodesStarting bool, plan *placement.Plan, now promise.Instant,
-) (graceLeft time.Duration) {
+	view *state.State, fitness placement.Health, plan *placement.Plan, now promise.Instant,
+) (deferred []string, graceLeft time.Duration) {
 	orphanedAt := map[string]promise.Instant{}
 	for name, a := range view.Assignments {
-		if a.Holder == "" && a.Last != "" && view.Paused == nil {
+		hasLostHolder := a.Holder == "" && a.Last != ""
+		if view.Paused == nil && (hasLostHolder || fitness[a.Holder].Yields(name)) {
 			orphanedAt[name] = cmp.Or(s.orphanedAt[name], now)
 		}
 	}
 	s.orphanedAt = orphanedAt
 
-	for i := range plan.Moves {
-		plan.Moves[i].Groups = slices.DeleteFunc(plan.Moves[i].Groups, func(e state.Expected) bool {
+	nodesStarting := fitness.Starting(view)
+	for i, move := range plan.Moves {
+		plan.Moves[i].Groups = slices.DeleteFunc(move.Groups, func(e state.Expected) bool {
 			since, orphaned := orphanedAt[e.Group]
 			left := orphanGrace - now.Sub(since)
-			worthWaiting := nodesStarting || len(view.Assignments[e.Group].Next) > 0
+			a := view.Assignments[e.Group]
+			worthWaiting := nodesStarting || len(a.Next) > 0
+			if a.Holder != "" {
+				worthWaiting = slices.Contains(a.Next, move.To)
+			}
 			if !orphaned || left <= 0 || !worthWaiting {
 				return false
 			}
+			deferred = append(deferred, e.Group)
 			graceLeft = min(cmp.Or(graceLeft, left), left)
 			return true
 		})
 	}
 	plan.Moves = slices.DeleteFunc(plan.Moves, func(m state.Move) bool { return len(m.Groups) == 0 })
-	return graceLeft
+	return deferred, graceLeft
 }

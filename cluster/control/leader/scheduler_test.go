@@ -97,6 +97,28 @@ func TestGroupsOfFailedNode(t *testing.T) {
 	}
 }
 
+// The leader changes nothing about a group while its holder yields it, unless the successor fails to take over.
+func TestLeaderLeavesYieldedGroupToSuccessor(t *testing.T) {
+	web := clustertest.Group("web", "10.0.0.1/24")
+	web.Priorities = map[string]int{"c": 200}
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(web))
+	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"),
+		state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a", "c"}}}})
+	nodes := &carrierLossNodes{groups: []state.Group{web}}
+	nodes.Store(true)
+	s, clock := newTestScheduler(clustertest.IdleRaft(t), nodes)
+
+	if cmd, _ := s.decideIn(view); cmd != nil {
+		t.Fatalf("decide() = %+v, want no command", cmd)
+	}
+	clock.now = clock.now.Add(orphanGrace)
+	cmd, _ := s.decideIn(view)
+	if cmd == nil || cmd.Assign == nil {
+		t.Fatalf("decide() = %+v, want an Assign command", cmd)
+	}
+	clustertest.Diff(t, "holder", "a", clustertest.Grow(t, view, *cmd).Assignments["web"].Holder)
+}
+
 // After all hosts restart, the successors wait for one lease. Their order is outdated, so the leader must decide
 // first, whenever it is woken.
 func TestLeaderAssignsBeforeSuccessorsAfterRestart(t *testing.T) {

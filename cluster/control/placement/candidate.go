@@ -135,7 +135,9 @@ func (c Candidate) canPreempt() bool { return c.Eligible && c.Damped == "" }
 // `balance` aside.
 func (c Candidate) outranks(holder Candidate) bool {
 	if c.ApartConflicts != holder.ApartConflicts {
-		return c.canPreempt() && c.ApartConflicts < holder.ApartConflicts
+		// Keeping groups apart is not worth moving one of them to a failing service.
+		isAsHealthy := c.Deficit <= holder.Deficit
+		return c.canPreempt() && c.ApartConflicts < holder.ApartConflicts && isAsHealthy
 	}
 	return c.canPreempt() && c.Priority > holder.HoldingPriority
 }

@@ -180,13 +180,36 @@ func (d *decider) evaluate(node string, set []*state.Group) Candidate {
 // reassign gives a set that no single holder can keep to the best node. If no node is eligible, the set is unassigned.
 func (d *decider) reassign(set []*state.Group, ranking []Candidate) {
 	move := state.Move{Reason: d.reassignReason(set, ranking)}
-	if len(ranking) > 0 && ranking[0].Eligible {
-		move.To = ranking[0].Node
-		move.Reason.Priority = ranking[0].Priority
+	if next := d.nextHolder(set, ranking); next.Eligible {
+		move.To = next.Node
+		move.Reason.Priority = next.Priority
 	} else {
 		move.Reason.NoCandidate = true
 	}
 	d.moveSet(set, move)
+}
+
+// nextHolder returns the node that should get a set from its holder. The result is not eligible if no node is.
+//
+// A holder that yields a group loses it to the first successor that is fit, without the leader. Choosing any other node
+// would move the group twice.
+func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) Candidate {
+	for _, g := range set {
+		a := d.state.Assignments[g.Name]
+		if !d.health[a.Holder].Yields(g.Name) {
+			continue
+		}
+		for _, node := range a.Next {
+			i := slices.IndexFunc(ranking, func(c Candidate) bool { return c.Node == node && c.canPreempt() })
+			if i >= 0 {
+				return ranking[i]
+			}
+		}
+	}
+	if len(ranking) == 0 {
+		return Candidate{}
+	}
+	return ranking[0]
 }
 
 // reassignReason returns why a set needs a new holder.

@@ -128,6 +128,13 @@ func TestDecide(t *testing.T) {
 		{"the holder lacks the interface",
 			newCluster(2).group("web", "n1").withHealth("n1", lacksInterface("web")),
 			"web>n2 n1 has no interface bond0"},
+		{"a holder that yields is followed by its first successor that is fit",
+			newCluster(4).group("web", "n1", priorities(110, 100, 100, 90)).next("web", "n2", "n4", "n3").
+				withHealth("n1", lacksInterface("web")).withHealth("n2", lacksInterface("web")),
+			"web>n4 n1 has no interface bond0"},
+		{"a holder that stops is followed by the best node",
+			newCluster(3).group("web", "n1", priorities(110, 100, 90)).next("web", "n3", "n2").withHealth("n1", stopping),
+			"web>n2 n1 is stopping"},
 		{"a new group waits for pending reports",
 			newCluster(2).group("web", "", priorities(110, 90)).withHealth("n1", pending), ""},
 		{"a failover does not wait for pending reports",

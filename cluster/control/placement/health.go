@@ -42,6 +42,11 @@ type NodeHealth struct {
 	Suspect string
 }
 
+// Yields reports whether the node, if it holds a group, offers that group to its successors without waiting for the leader.
+func (h NodeHealth) Yields(group string) bool {
+	return h.Ineligible[group] != "" || h.Refused[group] != ""
+}
+
 // unfitCause returns the cause to record when an unfit node loses its groups.
 func (h NodeHealth) unfitCause() state.Cause {
 	if h.Stopping {

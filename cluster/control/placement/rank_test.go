@@ -50,6 +50,9 @@ func TestApart(t *testing.T) {
 		{"otherwise the group that loses least moves",
 			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(150, 100)),
 			"a>n2 n1 held other groups of the same `apart` set"},
+		{"a group does not move to a failing service to get away from another",
+			newCluster(2).group("a", "n1", apart()).group("b", "n1", apart(), noPreempt).
+				withHealth("n2", func(h *NodeHealth) { h.Adjust = map[string]Adjustment{"a": {By: -20, Deficit: 20}} }), ""},
 		{"groups without preempt stay",
 			newCluster(2).group("a", "n1", apart(110, 100), noPreempt).group("b", "n1", apart(110, 100), noPreempt), ""},
 		{"a failover avoids the other group",

@@ -22,7 +22,7 @@ const settledAfter = 8 * time.Second
 // have predicted.
 func TestPredictionsComeTrue(t *testing.T) {
 	need.Time(t)
-	for seed := range searchSeeds([]uint64{1, 2, 3, 4, 5, 6, 8, 124}) {
+	for seed := range searchSeeds([]uint64{1, 2, 3, 4, 5, 6, 8, 124, 90087, 90459, 91053, 91233, 92565}) {
 		replay := replayCommand(t.Name(), seed)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			run(t, Setup{Hosts: 3, Groups: 4, Witness: seed%2 == 0, Seed: seed}, func(w *World) {
@@ -113,13 +113,12 @@ func (p predictions) checkApply(groups []state.Group) {
 	}
 }
 
-// checkFailingService gives the groups a check, with or without a weight, and makes it fail on one host for the rest of the test.
+// checkFailingService gives each group a check, with or without a weight, and makes it fail on one host for the rest of the test.
 func (p predictions) checkFailingService(groups []state.Group, random *rand.Rand) {
 	at := p.Host("a")
 	service := ServiceCheck()
-	weight := -20 * random.IntN(2)
 	for i := range groups {
-		groups[i].Checks = []state.CheckUse{{Name: service.Name, Weight: weight}}
+		groups[i].Checks = []state.CheckUse{{Name: service.Name, Weight: -20 * random.IntN(2)}}
 	}
 	mustCall(at, api.ApplyRequest{Groups: groups, Checks: []state.Check{service}, Force: true})
 	p.Sleep(settledAfter)
