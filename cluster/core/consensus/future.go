@@ -42,7 +42,9 @@ func awaitChange(action, server string, f raft.IndexFuture) error {
 
 // leaderError adds state.ErrNotLeader to the errors after which the caller should try the next leader.
 func leaderError(err error) error {
-	for _, target := range []error{raft.ErrNotLeader, raft.ErrLeadershipLost, raft.ErrRaftShutdown} {
+	for _, target := range []error{
+		raft.ErrNotLeader, raft.ErrLeadershipLost, raft.ErrLeadershipTransferInProgress, raft.ErrRaftShutdown,
+	} {
 		if errors.Is(err, target) {
 			return errors.Join(state.ErrNotLeader, err)
 		}
