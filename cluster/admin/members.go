@@ -142,14 +142,9 @@ func (h handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Pr
 	return api.MemberResult{Node: r.Node, Role: string(view.RoleOf(r.Node)), Voters: view.Voters.Names}, nil
 }
 
-// isLastPossibleLeader reports whether all members except one are witnesses, learners by choice, or leaving.
+// isLastPossibleLeader reports whether no member other than node may lead.
 func isLastPossibleLeader(view *state.State, node string) bool {
-	for name, n := range view.Nodes {
-		if name != node && !n.IsWitness() && !n.Leaving && n.Wanted != state.Learner {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(voters.MembersOf(view), func(m voters.Member) bool { return m.Name != node && m.MayLead() })
 }
 
 // Voters returns the voters, after changing their target number if the request says so.

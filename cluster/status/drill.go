@@ -8,7 +8,8 @@ import (
 	"vipd/cluster/condition"
 )
 
-// The rest of this package judges a node in a drill like any other that has failed. This file applies the label.
+// A node in a drill is judged like any other that has failed. This file applies the label, and allows for the one
+// difference: the node serves until its fence closes.
 
 // labelDrill replaces the conditions that describe a rehearsed failure with the one that names the drill.
 func (c *cluster) labelDrill(list condition.List) condition.List {
@@ -33,6 +34,11 @@ func (c *cluster) isRehearsed(problem condition.Condition) bool {
 	default:
 		return false
 	}
+}
+
+// servesDuringDrill reports whether a node has stopped renewing its lease for a drill, and says that the lease is still valid.
+func (c *cluster) servesDuringDrill(node string) bool {
+	return c.State.Drill.Rehearses(node) && !c.report(node).NoLease
 }
 
 // servedWhileSilent returns for how long a node is known to have served after its last renewal. That is 0 for a real

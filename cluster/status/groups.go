@@ -98,7 +98,7 @@ func (c *cluster) reportedHolder(g *group) string {
 		_, runsRouter := report.Routers[name]
 		waitsForScript := report.Scripts[name] != "" // a virtual router is already MASTER during the prepare script
 		hasGroup := report.Holds[name] != 0 || runsRouter && !waitsForScript
-		mayHaveLease := c.nodes[node] != api.NoLease || (c.servedWhileSilent(node) > 0 && !report.NoLease)
+		mayHaveLease := c.nodes[node] != api.NoLease || c.servesDuringDrill(node)
 		return hasGroup && c.isReporting(node) && mayHaveLease
 	}
 	if has(g.assignment.Holder) {

@@ -52,7 +52,7 @@ func (s *scenario) restartWithAnsible() {
 	}
 }
 
-// With the witness down, the role refuses to restart a host, and names the variable that overrides that.
+// With the witness down, the Ansible role refuses to restart a host, and names the variable that overrides that.
 func (s *scenario) refuseRestartWithoutQuorum() {
 	standby := s.hosts[1]
 	control := s.hosts[2]
@@ -61,7 +61,7 @@ func (s *scenario) refuseRestartWithoutQuorum() {
 	control.run("systemctl stop vipd && sed -i 's/format: json/format: text/' ~/cluster/vipd.yml")
 	report := control.run(playbook + "--limit host2 2>&1 || true")
 	if !strings.Contains(report, "set vipd_force=true") || standby.run(process) != before {
-		s.Fatalf("the role has not refused the restart:\n%s", report)
+		s.Fatalf("the Ansible role has not refused the restart:\n%s", report)
 	}
 
 	control.run(playbook + "--limit host2 -e vipd_force=true")

@@ -192,10 +192,15 @@ func (s *scenario) awaitVoters() {
 // writeConfig writes the node file and the specification from the documentation.
 func (h *host) writeConfig() {
 	h.Helper()
-	_, specification, _ := strings.Cut(h.example().block("vipctl apply"), "<<'YAML'\n")
-	specification, _, _ = strings.Cut(specification, "YAML\n")
-	h.input("mkdir -p /etc/vipd && cat >/etc/vipd/vips.yaml", specification)
+	h.input("mkdir -p /etc/vipd && cat >/etc/vipd/vips.yaml", h.exampleSpecification())
 	h.input("cat >/etc/vipd/vipd.yaml", h.bootstrapSection().block("secret_file"))
+}
+
+// exampleSpecification returns the specification that the README applies.
+func (s *scenario) exampleSpecification() string {
+	_, specification, _ := strings.Cut(s.example().block("vipctl apply"), "<<'YAML'\n")
+	specification, _, _ = strings.Cut(specification, "YAML\n")
+	return specification
 }
 
 // join writes the secret and starts the daemon.

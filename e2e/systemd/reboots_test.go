@@ -78,7 +78,5 @@ func (s *scenario) formPair() {
 	first := s.hosts[0]
 	first.run("vipctl init")
 	s.hosts[1].input("vipctl join -", first.run("vipctl token 2>/dev/null"))
-	_, specification, _ := strings.Cut(s.example().block("vipctl apply"), "<<'YAML'\n")
-	specification, _, _ = strings.Cut(specification, "YAML\n")
-	first.input("vipctl apply -f -", strings.Replace(specification, "  checks:", "  on_quorum_loss: vrrp\n  checks:", 1))
+	first.input("vipctl apply -f -", strings.Replace(s.exampleSpecification(), "  checks:", "  on_quorum_loss: vrrp\n  checks:", 1))
 }

@@ -3,7 +3,6 @@ package health
 import (
 	"maps"
 	"net/netip"
-	"slices"
 
 	"vipd/cluster/core/promise"
 	"vipd/cluster/loop"
@@ -13,10 +12,10 @@ import (
 // unless it has a backlog of hundreds.
 const retestTime = 2 * loop.Tick
 
-// probeConditions records since when a failed probe of this node's addresses has been able to mean that they are blackholed.
+// probeConditions records for how long this node has been serving each group, and has been connected to each prober.
 //
-// Probes also fail while this node is not serving, and while the prober is cut off. The prober may report that only
-// afterwards. A verdict keeps a group from this node for good, so it must not rest on such a report.
+// Probes also fail while this node is not serving, and while the prober is cut off, and the prober may report such a failure
+// later. A verdict keeps a group from this node for good, so it must not rest on such a report.
 type probeConditions struct {
 	updatedAt      promise.Instant
 	heldSince      map[string]promise.Instant // by group
@@ -42,7 +41,7 @@ func (c *probeConditions) update(cluster Cluster, holds map[string]uint64, repor
 		c.heldSince[group] = since(before.heldSince, group)
 	}
 	for node, report := range reports {
-		isConnected := !MayBeUnaware(report, cluster.Self) && !slices.Contains(cluster.Own().UDPUnreachable, node)
+		isConnected := !report.NoLease && exchangeReports(node, report, cluster.Self, cluster.Own())
 		if isConnected && cluster.State.Nodes[node].Live() {
 			c.connectedSince[node] = since(before.connectedSince, node)
 		}

@@ -230,26 +230,25 @@ func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cl
 	}
 	p.tie.record(now, s.firstToReply(ctx, cluster, p.iface, p.tie.targets(peers)))
 
+	peerIsConnected := slices.ContainsFunc(peers, func(test health.NeighborTest) bool { return test.Reached })
 	switch {
 	case p.tie.test.Reached:
 		p.markWorking(now)
-	case slices.ContainsFunc(peers, func(test health.NeighborTest) bool { return test.Reached }):
-		p.strike()
-	case isMissedByMainPart(cluster.State, cluster.Current(), s.opts.Node, p.iface):
+	case peerIsConnected || isMissedByMainPart(cluster.State, cluster.Current(), s.opts.Node, p.iface):
 		p.strike()
 	default:
 		p.strikes = 0 // no node reaches a neighbour, so the whole network may be down
 	}
 }
 
-// isMissedByMainPart reports whether a peer misses this node's hellos and sees no tie. That peer is in a main part with nodes
-// whose reports do not reach this one.
+// isMissedByMainPart reports whether a peer that shares a group with self misses its hellos and sees no tie. That peer is in
+// a main part with nodes whose reports do not reach this one.
 func isMissedByMainPart(view *state.State, reports map[string]health.Report, self, iface string) bool {
 	for peer, report := range reports {
 		_, isTied := report.NeighborTests[iface]
 		_, isIsolated := report.IsolatedOn[iface]
 		missesOnlySelf := slices.Equal(report.MissingHellos[iface], []string{self})
-		if missesOnlySelf && !isTied && !isIsolated && view.Nodes[peer].Live() {
+		if missesOnlySelf && !isTied && !isIsolated && view.Nodes[peer].Live() && shareGroup(view, iface, self, peer) {
 			return true
 		}
 	}

@@ -84,7 +84,7 @@ func (p *ConflictProbe) Run(ctx context.Context) error {
 }
 
 // takeDue returns the addresses to probe now, by interface, and the time until the next one is due. It does not return
-// them again while their probe is running, unless they are revoked and granted anew.
+// them again while their probe is running, unless they are revoked and then granted again.
 func (p *ConflictProbe) takeDue() (due map[string][]netip.Addr, wait time.Duration) {
 	due = p.Unprobed()
 	now := time.Now()
@@ -97,7 +97,7 @@ func (p *ConflictProbe) takeDue() (due map[string][]netip.Addr, wait time.Durati
 	}
 	maps.DeleteFunc(due, func(_ string, ips []netip.Addr) bool { return len(ips) == 0 })
 	for _, ip := range flatten(due) {
-		p.dueAt[ip] = now.Add(loop.UntilWoken)
+		p.dueAt[ip] = now.Add(loop.UntilWoken) // The probe sets the real time when it ends.
 	}
 	wait = loop.UntilWoken
 	for _, at := range p.dueAt {

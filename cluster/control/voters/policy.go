@@ -35,6 +35,9 @@ func (m Member) mustVote() bool { return m.Role == state.Voter || m.Role == stat
 // mayVote reports whether the member is allowed to become or remain a voter.
 func (m Member) mayVote() bool { return !m.Leaving && m.Role != state.Learner }
 
+// MayLead reports whether the member is a host that is allowed to vote. A witness never leads for long.
+func (m Member) MayLead() bool { return m.mayVote() && m.Role != state.Witness }
+
 // isReplaceable reports whether a learner should take over the member's vote.
 func (m Member) isReplaceable() bool { return m.IsVoter && m.Dead && !m.mustVote() }
 
@@ -113,11 +116,10 @@ func NextChange(members []Member, limit int) Change {
 }
 
 // normalize returns a copy of members, sorted by name, and the number that may vote. If an operator has made every
-// remaining host a learner, their roles are ignored: a cluster needs a voter that can lead, and a witness never leads for long.
+// remaining host a learner, their roles are ignored: a cluster needs a voter that may lead.
 func normalize(members []Member) (sorted []Member, eligible int) {
 	sorted = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
-	isVotingHost := func(m Member) bool { return m.mayVote() && m.Role != state.Witness }
-	if !slices.ContainsFunc(sorted, isVotingHost) {
+	if !slices.ContainsFunc(sorted, Member.MayLead) {
 		for i, m := range sorted {
 			if m.Role == state.Learner {
 				sorted[i].Role = state.Auto

@@ -300,16 +300,7 @@ func (t *transport) skipCompacted(command any) {
 //
 // Raft uses the ID in a vote request only to look the candidate up in its configuration. It records the vote by address.
 func (t *transport) admitCandidate(command any) {
-	var header *raft.RPCHeader
-	var candidate LogPosition
-	switch c := command.(type) {
-	case *raft.RequestVoteRequest:
-		header = &c.RPCHeader
-		candidate = LogPosition{Term: c.LastLogTerm, Index: c.LastLogIndex}
-	case *raft.RequestPreVoteRequest:
-		header = &c.RPCHeader
-		candidate = LogPosition{Term: c.LastLogTerm, Index: c.LastLogIndex}
-	}
+	header, candidate := candidateOf(command)
 	r := t.log.raft.Load()
 	if header == nil || r == nil || !candidate.IsNewer(t.log.lastPersisted()) {
 		return
@@ -318,6 +309,18 @@ func (t *transport) admitCandidate(command any) {
 	if len(voters) > 0 && !slices.Contains(voters, string(header.ID)) {
 		header.ID = []byte(voters[0])
 	}
+}
+
+// candidateOf returns the header of a request for a vote or a pre-vote, and the end of the candidate's log. The header is nil
+// for any other request.
+func candidateOf(command any) (*raft.RPCHeader, LogPosition) {
+	switch c := command.(type) {
+	case *raft.RequestVoteRequest:
+		return &c.RPCHeader, LogPosition{CurrentTerm: c.Term, Term: c.LastLogTerm, Index: c.LastLogIndex}
+	case *raft.RequestPreVoteRequest:
+		return &c.RPCHeader, LogPosition{CurrentTerm: c.Term, Term: c.LastLogTerm, Index: c.LastLogIndex}
+	}
+	return nil, LogPosition{}
 }
 
 // deliver hands a request to Raft, unless ctx ends first.
@@ -347,7 +350,7 @@ func (t *transport) receiveSnapshot(rpc raft.RPC) (cancel func()) {
 	return cancel
 }
 
-// skipAppliedSnapshot responds to a snapshot that has nothing new for this node, and reports whether it did.
+// skipAppliedSnapshot responds to a snapshot that has nothing new for this node. It returns false for any other request.
 //
 // Raft would go back to that snapshot and apply the following entries again. It panics if it has compacted them.
 func (t *transport) skipAppliedSnapshot(rpc raft.RPC) bool {
@@ -368,13 +371,11 @@ func (t *transport) skipAppliedSnapshot(rpc raft.RPC) bool {
 
 // checkRequest returns an error for a request that Raft must not see.
 func (t *transport) checkRequest(command any) error {
-	switch c := command.(type) {
-	case *raft.RequestVoteRequest:
-		return t.checkCandidate(LogPosition{CurrentTerm: c.Term, Term: c.LastLogTerm, Index: c.LastLogIndex})
-	case *raft.RequestPreVoteRequest:
-		return t.checkCandidate(LogPosition{CurrentTerm: c.Term, Term: c.LastLogTerm, Index: c.LastLogIndex})
-	case *raft.AppendEntriesRequest:
-		return t.checkDivergence(c)
+	if header, candidate := candidateOf(command); header != nil {
+		return t.checkCandidate(candidate)
+	}
+	if args, isAppend := command.(*raft.AppendEntriesRequest); isAppend {
+		return t.checkDivergence(args)
 	}
 	return nil
 }

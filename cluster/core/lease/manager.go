@@ -862,8 +862,9 @@ func (m *Manager) SinceLeaseExpiry() time.Duration {
 	return m.options.Clock.Now().Sub(expiry)
 }
 
-// Challenged returns the addresses that this node still has although another node is waiting for them: it retains them (see
-// [promise.Want.Retain]), or too few voters reach both nodes. Gate.Changed is notified when the result changes. The caller must not modify it.
+// Challenged returns the addresses that this node still has although another node is waiting for them. Either this node
+// retains them (see [promise.Want.Retain]), or too few voters reach both nodes. Gate.Changed is notified when the result
+// changes. The caller must not modify the result.
 func (m *Manager) Challenged() map[netip.Addr]bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -119,18 +120,14 @@ func TestLastLearnerIsPromoted(t *testing.T) {
 	})
 }
 
-// Both hosts of a pair with a witness are made learners. They keep voting, instead of passing leadership around for ever.
+// A witness cannot lead, so an operator cannot make both hosts of a pair learners.
 func TestWitnessIsNeverTheOnlyVoter(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
-		for _, h := range w.fullNodes() {
-			try(h, api.RoleRequest{Node: h.Name, Role: "learner"})
-		}
-		w.Sleep(recoveryTime)
-		raft := w.Host("a").Node().RunningMember().Raft
-		term := raft.Term()
-		w.Sleep(10 * time.Second)
-		if raft.Term() != term {
-			w.Fail("the term has grown from %d to %d", term, raft.Term())
+		first, second := w.fullNodes()[0], w.fullNodes()[1]
+		mustCall(first, api.RoleRequest{Node: first.Name, Role: "learner"})
+		_, err := call(second, api.RoleRequest{Node: second.Name, Role: "learner"})
+		if err == nil || !strings.Contains(err.Error(), "a witness cannot lead") {
+			w.Fail("making the second host a learner: %v", err)
 		}
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-
 	"vipd/e2e/need"
 )
 
