@@ -16,6 +16,9 @@ import (
 // ErrTooEarly is returned for a change that would be unsafe while an earlier lease may still be running.
 var ErrTooEarly = errors.New("an earlier lease may still be running")
 
+// barrierTimeout is how long a command may wait for the entries before it to be applied.
+const barrierTimeout = 2 * time.Second
+
 // ConfigurationOptions configure a [Configuration].
 type ConfigurationOptions struct {
 	Clock    platform.Clock
@@ -140,8 +143,16 @@ func (c *Configuration) MayHaveExtendedLease(node string) bool {
 // CheckCommand returns an error if the leader must not commit a command now.
 func (c *Configuration) CheckCommand(cmd state.Command) error {
 	raft := c.options.Raft
+	declaresFailure := cmd.Ended != nil && cmd.Ended.Failed
+	if !declaresFailure && cmd.Remove == nil {
+		return nil
+	}
+	// A new leader's state lags behind its log. It may lack a member, or a restart-hold.
+	if err := raft.Barrier(barrierTimeout); err != nil {
+		return fmt.Errorf("%s: %w", cmd.Name(), err)
+	}
 	switch {
-	case cmd.Ended != nil && cmd.Ended.Failed:
+	case declaresFailure:
 		// The state forgets the restart-hold of a failed node, and with it the longest lease in use.
 		for _, process := range cmd.Ended.Processes {
 			if c.MayHaveExtendedLease(process.Node) {

@@ -14,6 +14,7 @@ import (
 	"vipd/cluster/core"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
 	"vipd/cluster/script"
 	"vipd/e2e/need"
 	"vipd/vip"
@@ -59,6 +60,31 @@ func TestAdversaryAfterRollbackPastTwoVoterChanges(t *testing.T) {
 		rollBackPastTwoVoterChanges(w)
 		w.Hijack()
 		w.Sleep(30 * time.Second)
+	})
+}
+
+// A leader that has just restarted does not know all members until it has applied its log. The control tier cannot use that
+// moment to remove a voter, whose name a host with an empty disk could then take.
+func TestAdversaryRemovesAVoterAtANewLeader(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1, WithAdversary: true}, func(w *World) {
+		victim := w.Host("c")
+		victim.Stop()
+		w.HijackWith(func(ctx context.Context, s core.Services) {
+			removal := state.Command{Remove: &state.Remove{Node: victim.Name}}
+			_ = loop.Await(ctx, func() (bool, error) { return s.Log.CommitHere(ctx, removal) == nil, nil }, s.Raft.Elections())
+			<-ctx.Done()
+		})
+		for _, h := range w.Hosts(victim) {
+			h.Kill()
+		}
+		for _, h := range w.Hosts(victim) {
+			h.Start()
+		}
+		leader := w.awaitLeader(victim)
+		w.Sleep(time.Second)
+		if leader.Node().RunningMember().View().Nodes[victim.Name] == nil {
+			w.Fail("%s was removed", victim.Name)
+		}
 	})
 }
 
