@@ -99,7 +99,10 @@ func (c *change) recordVoters() {
 // complete already, the group was down without moving, which is an event of its own.
 func (c *change) recordActive(node string, active GroupActive) {
 	active.Why = c.attributeToDrill(node, active.Why)
-	i := lastIndex(c.History, func(e *Event) bool { return e.Group == active.Group && e.Generation == active.Generation })
+	// The failure of a holder does not change the generation, and that holder may resume before it learns of the verdict.
+	i := lastIndex(c.History, func(e *Event) bool {
+		return e.Group == active.Group && e.Generation == active.Generation && e.Node != ""
+	})
 	if i >= 0 && c.History[i].Node != node {
 		return
 	}
@@ -140,7 +143,9 @@ func (c *change) completeMove(i int, active GroupActive) {
 	c.History = slices.Clone(c.History)
 	c.History[i] = &move
 
-	j := lastIndex(c.History[:i], func(e *Event) bool { return e.Kind == EventHolder && e.Group == move.Group })
+	j := lastIndex(c.History[:i], func(e *Event) bool {
+		return e.Group == move.Group && (e.Kind == EventHolder || e.Kind == EventActive)
+	})
 	if j < 0 || c.History[j].Node != "" {
 		return
 	}
