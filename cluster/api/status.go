@@ -25,7 +25,7 @@ type Status struct {
 	Summary string `json:"summary"`
 	// Conditions lists the current problems, the most urgent first.
 	Conditions condition.List `json:"conditions"`
-	// FaultTolerance is nil if the local node cannot compute it, because it has no quorum or no current state.
+	// FaultTolerance is nil if the local node cannot compute it, because it has no quorum or cannot follow the log.
 	FaultTolerance *FaultTolerance `json:"fault_tolerance,omitempty"`
 
 	// Leader is the Raft leader. It is empty if none is known.

@@ -214,8 +214,11 @@ func (c *cluster) collectReports() map[string]health.Report {
 // hasQuorum reports whether the local node has a lease.
 func (c *cluster) hasQuorum() bool { return c.Local.Lease > 0 }
 
-// canJudge reports whether the local node knows enough to speak for the whole cluster.
-func (c *cluster) canJudge() bool { return c.hasQuorum() && !c.Local.CatchingUp }
+// canJudge reports whether the local node knows enough to speak for the whole cluster. A node whose disk hangs or has failed
+// cannot follow the log, so it may not know of a pause, a drain or the leader.
+func (c *cluster) canJudge() bool {
+	return c.hasQuorum() && !c.Local.CatchingUp && !c.report(c.Local.Name).Disk.Hangs
+}
 
 var emptyReport health.Report
 

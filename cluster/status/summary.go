@@ -133,6 +133,9 @@ func (c *cluster) groupSummary(g *group) string {
 }
 
 func toleranceSentence(tolerance *api.FaultTolerance) string {
+	if tolerance == nil {
+		return "Ask another node whether the cluster would survive a failure."
+	}
 	var critical []string
 	for _, outage := range tolerance.Outages {
 		critical = append(critical, outage.Node)

@@ -66,6 +66,7 @@ type groupHistory struct {
 // placeHistory is what the availability check remembers about a host's place in line for a group, by its own view.
 type placeHistory struct {
 	isAssigned    bool
+	unassignedAt  time.Time
 	outOfLineAt   time.Time
 	firstInLineAt time.Time // the host served the group, or no running host was ahead of it among the successors
 	assignment    *state.Assignment
@@ -241,6 +242,9 @@ func (w *World) followPlace(h *Host, g *groupHistory) {
 		place = own.assignment.Place(h.Name)
 	}
 	own.isAssigned = place == 0
+	if !own.isAssigned {
+		own.unassignedAt = now
+	}
 	if view == nil || place < 0 {
 		own.outOfLineAt = now
 	}

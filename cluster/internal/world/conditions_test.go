@@ -70,7 +70,8 @@ func (s *situation) verdictsFor(status api.Status) map[conditionKey]verdict {
 		}
 	}
 	verdicts[conditionKey{condition.NoQuorum, observer.Name}] = judged(!s.reachesQuorum(observer), false)
-	verdicts[conditionKey{condition.NoLeader, ""}] = judged(status.Quorum && status.Leader == "", status.Leader == "")
+	followsLog := observer.disk.broken == nil
+	verdicts[conditionKey{condition.NoLeader, ""}] = judged(followsLog && status.Quorum && status.Leader == "", status.Leader == "")
 	verdicts[conditionKey{condition.Paused, ""}] = judged(observer.memberStatus().view.Paused != nil, false)
 	return verdicts
 }
@@ -101,6 +102,7 @@ func (s *situation) nodeVerdicts(observer, h *Host) map[condition.Code]verdict {
 	isDown := s.down[h]
 	hasQuorum := s.reachesQuorum(observer)
 	knows := hasQuorum && !isSevered
+	followsLog := observer.disk.broken == nil
 	knowsHost := knows && !isDown && slices.Contains(s.fullNodes(), h)
 
 	standbys := len(slices.DeleteFunc(slices.Clone(s.fullNodes()), func(other *Host) bool {
@@ -130,7 +132,7 @@ func (s *situation) nodeVerdicts(observer, h *Host) map[condition.Code]verdict {
 		condition.TCPBlocked:           judged(knows && !isDown && cannotConnect, tcpFails),
 		condition.SegmentIsolated:      judged(knowsHost && h.unplugged > 0 && standbys > 1, segmentFails),
 		condition.DiskFailed:           judged(knows && !isDown && h.disk.broken != nil, h.disk.broken != nil),
-		condition.SinglePointOfFailure: judged(knowsHost && isOnlyHolder, len(s.repairs) > 0 || s.hasFailedALink),
+		condition.SinglePointOfFailure: judged(knowsHost && isOnlyHolder && followsLog, len(s.repairs) > 0 || s.hasFailedALink),
 	}
 }
 

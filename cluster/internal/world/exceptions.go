@@ -163,11 +163,17 @@ func (w *World) hostExcuse(h *Host, g *groupHistory) excuse {
 		return noEligibleNode.after(time.Now(), time.Hour)
 	}
 	own := g.hosts[h]
-	claimTime := w.history.view.Profile.Renew
 	pause := excuse{}
 	if !own.isAssigned {
-		claimTime += w.longestOrdinaryLease() // Successors leave the first lease to the assigned holder.
 		pause = paused.after(h.faults.pausedAt, 0)
+	}
+	// untilClaimed adds the time in which the host claims the group once it can.
+	untilClaimed := func(e excuse) excuse {
+		claimsAt := e.until.Add(w.longestOrdinaryLease()) // Successors leave the first lease to the assigned holder.
+		if own.isAssigned {
+			claimsAt = latest(e.until, earliest(claimsAt, own.unassignedAt))
+		}
+		return e.exception.after(claimsAt, w.history.view.Profile.Renew)
 	}
 
 	// The leader has to put the node in line, and to do that again if the nodes in line fail.
@@ -180,9 +186,9 @@ func (w *World) hostExcuse(h *Host, g *groupHistory) excuse {
 	return longest(
 		excuse{notInLine, eligibleAt},
 		placed,
-		placed.exception.after(earliest(placed.until, h.faults.unregisteredAt), claimTime),
+		untilClaimed(excuse{placed.exception, earliest(placed.until, h.faults.unregisteredAt)}),
 		pause,
-		w.leaseExcuse(h, claimTime),
+		untilClaimed(w.leaseExcuse(h, 0)),
 	)
 }
 

@@ -19,7 +19,9 @@ import (
 // TestStatusMatchesReality causes random lasting faults, waits until the cluster has been stable for the detection
 // time, and compares every node's snapshot with what the simulator knows. If any node claims that one node can fail,
 // the test fails one. It then repairs everything, and compares the history with the outages that a client has seen.
-func TestStatusMatchesReality(t *testing.T) { playSituations(t, seedsFrom(1, 12)) }
+func TestStatusMatchesReality(t *testing.T) {
+	playSituations(t, append(seedsFrom(1, 12), 110234, 110313, 110532))
+}
 
 func TestLongStatusMatchesReality(t *testing.T) { playSituations(t, seedsFrom(13, 300)) }
 
