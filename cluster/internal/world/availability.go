@@ -303,7 +303,28 @@ func (w *World) mustKeep(holder *Host, g *groupHistory, at time.Time) bool {
 	for _, other := range w.Hosts(holder) {
 		lastReason = latest(lastReason, w.restartHoldExcuse(other, g).until)
 	}
+	if g.spec.Probe {
+		lastReason = latest(lastReason, w.outsideMainPartAt(holder).Add(portFailoverTime))
+	}
 	return at.After(lastReason.Add(w.failoverTime()))
+}
+
+// outsideMainPartAt returns when a cut link last left a host exchanging frames with at most half of the hosts. It then
+// yields to one that reaches more; see health.Segment. Neither host of a pair does.
+func (w *World) outsideMainPartAt(h *Host) time.Time {
+	hosts := w.fullNodes()
+	if len(hosts) <= 2 {
+		return time.Time{}
+	}
+	var missedAt []time.Time
+	for _, peer := range hosts {
+		if peer != h {
+			missedAt = append(missedAt, latest(w.cutAt(h, []*Host{peer}), peer.faults.portDownAt, peer.faults.downAt))
+		}
+	}
+	slices.SortFunc(missedAt, func(a, b time.Time) int { return b.Compare(a) })
+	half := (len(hosts) + 1) / 2
+	return earliest(w.cutAt(h, hosts), missedAt[half-1])
 }
 
 // checkOutage enforces the second rule for a group that no host serves.

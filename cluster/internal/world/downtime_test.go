@@ -41,8 +41,16 @@ type recording struct {
 	age    time.Duration // since the end of the outage
 	// couldCommitFor is how long that daemon has had a working disk and a leader since.
 	couldCommitFor time.Duration
-	// isLost is set if the daemon stopped too early. The history documents that limit.
+	// isLost is set if the daemon stopped too early, or if its disk had failed. The history documents that limit.
 	isLost bool
+}
+
+// passTo makes a host responsible for an outage that has not ended yet.
+func (r *recording) passTo(s *situation, holder *Host) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	previousCannotRecord := r.host != nil && r.host != holder && r.host.memberStatus().diskFailed
+	*r = recording{host: holder, isLost: r.isLost || previousCannotRecord}
 }
 
 // follow is called on each sample with the current holder, or nil.
@@ -89,7 +97,7 @@ func (s *situation) watchGroup(group string) (stop func() []trueOutage) {
 				outages = append(outages, trueOutage{from: time.Now().Add(-clientInterval)})
 			}
 			if !wasUp && truth.holder != "" {
-				outages[len(outages)-1].recording = recording{host: s.Host(truth.holder)}
+				outages[len(outages)-1].recording.passTo(s, s.Host(truth.holder))
 			}
 			for i := range outages {
 				outages[i].recording.follow(s, s.Holder(group))
@@ -168,7 +176,10 @@ func (s *situation) compareDowntime(at *Host, group string, since time.Time, act
 				atMost += outage.to.Sub(outage.from)
 			}
 		}
-		if e.Duration > atMost {
+		followsLostRecord := slices.ContainsFunc(actual, func(outage trueOutage) bool {
+			return outage.recording.isLost && start.Sub(outage.to).Abs() < placementTime
+		})
+		if e.Duration > atMost && !followsLostRecord {
 			s.Fail("%s was down for at most %v, but the history says %q", group, atMost-downtimeSlack, overview.EventText(e))
 		}
 	}
