@@ -51,6 +51,9 @@ func (c *cluster) summary(conditions condition.List, tolerance *api.FaultToleran
 	sentences = append(sentences, c.serviceSentences()...)
 	if rehearsed := nodesWith(conditions, condition.Drill); len(rehearsed) > 0 {
 		sentences = append(sentences, "A drill is rehearsing the failure of "+rehearsed[0]+".")
+	} else if tolerance == nil {
+		sentences = append(sentences,
+			"The disk of "+self+" does not work, so ask another node whether the cluster would survive a failure.")
 	} else if sentence := toleranceSentence(tolerance); sentence != "" {
 		sentences = append(sentences, sentence)
 	}
@@ -133,9 +136,6 @@ func (c *cluster) groupSummary(g *group) string {
 }
 
 func toleranceSentence(tolerance *api.FaultTolerance) string {
-	if tolerance == nil {
-		return "Ask another node whether the cluster would survive a failure."
-	}
 	var critical []string
 	for _, outage := range tolerance.Outages {
 		critical = append(critical, outage.Node)

@@ -107,17 +107,17 @@ func (c Cluster) Health() placement.Health {
 }
 
 // OwnHealth returns this node's fitness for each group. Before the first report, it is unknown for all groups.
-func (c Cluster) OwnHealth() placement.NodeHealth { return c.ownForScoring().Health(c.State) }
+func (c Cluster) OwnHealth() placement.NodeHealth { return c.forScoring(c.Self).Health(c.State) }
 
-// OwnHealthFor is OwnHealth for some of the groups.
-func (c Cluster) OwnHealthFor(groups map[string]*state.Group) placement.NodeHealth {
-	return c.ownForScoring().HealthFor(c.State, groups)
+// HealthFor returns a node's fitness for some of the groups.
+func (c Cluster) HealthFor(node string, groups map[string]*state.Group) placement.NodeHealth {
+	return c.forScoring(node).HealthFor(c.State, groups)
 }
 
-func (c Cluster) ownForScoring() Report {
-	own := c.Own()
-	own.Outside = c.failingEverywhere()
-	return own
+func (c Cluster) forScoring(node string) Report {
+	report := c.Report(node)
+	report.Outside = c.failingEverywhere()
+	return report
 }
 
 // failingEverywhere returns the checks with `about: outside` that fail on all nodes that run them. Such a failure is

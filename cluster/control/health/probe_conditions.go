@@ -41,7 +41,7 @@ func (c *probeConditions) update(cluster Cluster, holds map[string]uint64, repor
 		c.heldSince[group] = since(before.heldSince, group)
 	}
 	for node, report := range reports {
-		isConnected := !report.NoLease && exchangeReports(node, report, cluster.Self, cluster.Own())
+		isConnected := !report.NoLease && canExchangeReports(node, report, cluster.Self, cluster.Own())
 		if isConnected && cluster.State.Nodes[node].Live() {
 			c.connectedSince[node] = since(before.connectedSince, node)
 		}

@@ -60,7 +60,7 @@ func Probers(view *state.State, reports map[string]Report, iface, holder string)
 	for _, name := range slices.Concat(names[start:], names[:start]) {
 		_, listens := reports[name].MissingHellos[iface]
 		hasNetwork := reports[name].Interfaces[iface] == "" && reports[name].IsolatedOn[iface] == 0
-		exchangesReports := exchangeReports(name, reports[name], holder, reports[holder])
+		exchangesReports := canExchangeReports(name, reports[name], holder, reports[holder])
 		switch node := view.Nodes[name]; {
 		case name == holder || !listens || !hasNetwork || !exchangesReports || !node.Live():
 		case node.IsWitness():
@@ -88,8 +88,8 @@ func Probers(view *state.State, reports map[string]Report, iface, holder string)
 	return probers
 }
 
-// exchangeReports reports whether the datagrams of two nodes reach each other, according to their reports.
-func exchangeReports(a string, ofA Report, b string, ofB Report) bool {
+// canExchangeReports reports whether the datagrams of two nodes reach each other, according to their reports.
+func canExchangeReports(a string, ofA Report, b string, ofB Report) bool {
 	return !slices.Contains(ofA.UDPUnreachable, b) && !slices.Contains(ofB.UDPUnreachable, a)
 }
 

@@ -150,8 +150,8 @@ func (s *Scheduler) decide(cluster health.Cluster) (*state.Command, time.Duratio
 // a successor, that node has probably taken over already and is about to record it. And while nodes are starting, the
 // first one up would get every group.
 //
-// A group that its holder yields is deferred too. Nodes learn of a new assignment at different times, and the voters
-// would give the group to the first successor that had learned of it.
+// A group that its holder yields is deferred too. If the leader reassigned it now, whichever successor learned of the
+// new assignment first would get the group.
 //
 // It returns the deferred groups, and the time until the first one is due, or zero if there is none.
 func (s *Scheduler) deferOrphans(
@@ -174,7 +174,7 @@ func (s *Scheduler) deferOrphans(
 			a := view.Assignments[e.Group]
 			worthWaiting := nodesStarting || len(a.Next) > 0
 			if a.Holder != "" {
-				worthWaiting = slices.Contains(a.Next, move.To)
+				worthWaiting = slices.Contains(a.Next, move.To) && !fitness[move.To].Yields(e.Group) // That node claims it.
 			}
 			if !orphaned || left <= 0 || !worthWaiting {
 				return false

@@ -131,8 +131,8 @@ func (d *decider) decideSet(set []*state.Group) {
 // rank returns the candidates for a set, sorted as far as a decision needs. The result is valid until the next call.
 func (d *decider) rank(set []*state.Group) []Candidate {
 	sorted := 1
-	if slices.ContainsFunc(set, func(g *state.Group) bool { return g.Balance }) {
-		sorted = len(d.holders.nodes) // rebalance needs the complete order.
+	if slices.ContainsFunc(set, func(g *state.Group) bool { return g.Balance || g.Apart.Set != "" }) {
+		sorted = len(d.holders.nodes) // The best node may not be the one that improves the placement.
 	}
 	return d.holders.rank(d.state, d.health, set[0], sorted)
 }
@@ -192,7 +192,7 @@ func (d *decider) reassign(set []*state.Group, ranking []Candidate) {
 // nextHolder returns the node that should get a set from its holder. The result is not eligible if no node is.
 //
 // A holder that yields a group loses it to the first successor that is fit, without the leader. Choosing any other node
-// would move the group twice.
+// would move the group twice, which is worth it only if that successor is damped.
 func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) Candidate {
 	for _, g := range set {
 		a := d.state.Assignments[g.Name]
@@ -259,13 +259,13 @@ func slowestOf(set []*state.Group) *state.Group {
 // Each such move reduces `apart` conflicts, or else raises the priority, or else evens out the load. A sequence of them
 // therefore terminates.
 func (d *decider) improvement(set []*state.Group, holder Candidate, ranking []Candidate) state.Move {
-	best := ranking[0]
+	better := slices.IndexFunc(ranking, func(c Candidate) bool { return c.outranks(holder) })
 	g := slowestOf(set)
 	switch {
 	case slices.ContainsFunc(set, func(g *state.Group) bool { return !g.Preempt }):
-	case best.outranks(holder):
-		return moveToBetter(g, holder, best)
-	case best.canPreempt() && g.Balance:
+	case better >= 0:
+		return moveToBetter(g, holder, ranking[better])
+	case ranking[0].canPreempt() && g.Balance:
 		return d.rebalance(holder, ranking, len(set))
 	}
 	return state.Move{}

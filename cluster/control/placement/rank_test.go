@@ -53,6 +53,10 @@ func TestApart(t *testing.T) {
 		{"a group does not move to a failing service to get away from another",
 			newCluster(2).group("a", "n1", apart()).group("b", "n1", apart(), noPreempt).
 				withHealth("n2", func(h *NodeHealth) { h.Adjust = map[string]Adjustment{"a": {By: -20, Deficit: 20}} }), ""},
+		{"it moves to a healthy node of lower priority instead",
+			newCluster(3).group("a", "n1", apart(100, 150, 100)).group("b", "n1", apart(), noPreempt).
+				withHealth("n2", func(h *NodeHealth) { h.Adjust = map[string]Adjustment{"a": {By: -20, Deficit: 20}} }),
+			"a>n3 n1 held other groups of the same `apart` set"},
 		{"groups without preempt stay",
 			newCluster(2).group("a", "n1", apart(110, 100), noPreempt).group("b", "n1", apart(110, 100), noPreempt), ""},
 		{"a failover avoids the other group",

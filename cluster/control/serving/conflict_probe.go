@@ -97,7 +97,7 @@ func (p *ConflictProbe) takeDue() (due map[string][]netip.Addr, wait time.Durati
 	}
 	maps.DeleteFunc(due, func(_ string, ips []netip.Addr) bool { return len(ips) == 0 })
 	for _, ip := range flatten(due) {
-		p.dueAt[ip] = now.Add(loop.UntilWoken) // The probe sets the real time when it ends.
+		p.dueAt[ip] = now.Add(loop.UntilWoken) // The probe sets the next due time when it ends.
 	}
 	wait = loop.UntilWoken
 	for _, at := range p.dueAt {

@@ -352,7 +352,7 @@ func (r *Reconciler) observe(cluster health.Cluster) observation {
 		}
 	}
 	if o.mayHoldGroups() {
-		o.fitness = cluster.OwnHealthFor(o.groups)
+		o.fitness = cluster.HealthFor(cluster.Self, o.groups)
 	}
 	// Looking up an interface that is not monitored yet is slow, so each is looked up once.
 	for _, g := range o.groups {
@@ -466,7 +466,7 @@ func (r *Reconciler) recordTakeovers(cluster health.Cluster, o observation, p pl
 func whyYielded(cluster health.Cluster, group string) state.Reason {
 	view := cluster.State
 	holder := view.Assignments[group].Holder
-	fitness := cluster.Report(holder).HealthFor(view, map[string]*state.Group{group: view.Groups[group]})
+	fitness := cluster.HealthFor(holder, map[string]*state.Group{group: view.Groups[group]})
 	why := cmp.Or(fitness.Ineligible[group], fitness.Refused[group])
 	switch {
 	case why == "":

@@ -99,7 +99,7 @@ func (c *change) recordVoters() {
 // complete already, the group was down without moving, which is an event of its own.
 func (c *change) recordActive(node string, active GroupActive) {
 	active.Why = c.attributeToDrill(node, active.Why)
-	// The failure of a holder does not change the generation, and that holder may resume before it learns of the verdict.
+	// An event that unassigned the group is skipped. It has the same generation, and the failed holder may have resumed.
 	i := lastIndex(c.History, func(e *Event) bool {
 		return e.Group == active.Group && e.Generation == active.Generation && e.Node != ""
 	})
