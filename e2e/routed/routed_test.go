@@ -301,7 +301,7 @@ func runFaultsWith(t *testing.T, detection string, limit time.Duration, faults .
 					f.awaitRoutes(holder)
 				})
 				t.Logf("moved from %s to %s: downtime %v", holder, n, took)
-				if took > 2*time.Second {
+				if took > 2*time.Second { // The routing daemons need most of it.
 					t.Errorf("downtime = %v", took)
 				}
 			}

@@ -85,7 +85,7 @@ WantedBy=multi-user.target
 	s.hosts[0].reboot()
 	w.awaitHolder("host1")
 	w.checkDowntime(before, maxPlannedDowntime)
-	checkRequests(maxPlannedDowntime)
+	checkRequests(maxRequestDelay)
 	s.hosts[0].run("systemctl disable --now slow && rm /etc/systemd/system/slow.service")
 }
 

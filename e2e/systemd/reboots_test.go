@@ -25,7 +25,7 @@ func TestLongRebootsInAnyOrder(t *testing.T) {
 		h.run("until vipctl status | grep 'One node can fail'; do sleep .1; done")
 	}
 	w.checkDowntime(before, maxPlannedDowntime)
-	checkRequests(maxPlannedDowntime)
+	checkRequests(maxRequestDelay)
 }
 
 // Two hosts without a witness need nothing but `on_quorum_loss: vrrp`. Either can be rebooted, and the last one alive serves,
@@ -49,7 +49,7 @@ func TestLongPairWithoutWitness(t *testing.T) {
 		w.awaitHolder("host1")
 	}
 	w.checkDowntime(before, maxPlannedDowntime)
-	checkRequests(maxPlannedDowntime)
+	checkRequests(maxRequestDelay)
 
 	host1.powerOff()
 	w.awaitHolder("host2")

@@ -120,7 +120,9 @@ func (s *scenario) upgradeRelease() {
 		h.run("vipctl status | grep -E '^" + h.Name + " .* " + newerVersion + " '")
 	}
 	w.awaitHolder("host1")
-	w.checkDowntime(before, maxPlannedDowntime)
+	if lost := w.Lost(virtual, before); lost > 0 {
+		s.Errorf("%d pings were lost, want none", lost)
+	}
 	if r := w.Report(); len(r.Address(virtual).Changes) > 0 {
 		s.Errorf("the VIP moved: %+v", r.Address(virtual).Changes)
 	}

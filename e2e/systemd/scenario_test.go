@@ -22,11 +22,12 @@ const (
 	// waitTimeout bounds conditions that need not become true quickly. On a busy machine, installing the package
 	// can take a minute.
 	waitTimeout = 2 * time.Minute
-	// maxPlannedDowntime is the longest acceptable downtime of a planned move. It allows for a busy machine, but
-	// not for a lease to expire.
-	maxPlannedDowntime = 600 * time.Millisecond
+	// maxPlannedDowntime is the longest acceptable downtime of the address in a planned move. It allows for a busy machine.
+	maxPlannedDowntime = 100 * time.Millisecond
+	// maxRequestDelay is the same for a client of nginx, which has no real-time priority. It is less than a lease.
+	maxRequestDelay = 600 * time.Millisecond
 	// maxFailoverDowntime is the longest acceptable downtime when a holder fails, with the default lease of one second.
-	maxFailoverDowntime = 3 * time.Second
+	maxFailoverDowntime = 1500 * time.Millisecond
 )
 
 // The network is that of the README's example.

@@ -60,13 +60,14 @@ func TestScriptsAsRoot(t *testing.T) {
 	h.run("vipctl group delete web; while " + isRunning("1002") + "; do sleep .1; done")
 
 	// They are also killed if the daemon hangs, and if systemd kills all its processes.
+	const killedWithin = 2 * maxFailoverDowntime // The polling shell has no real-time priority.
 	h.run("vipctl drain --force host1")
 	h.input("vipctl apply --force -f -", stuckGroup)
 	h.run("vipctl undrain host1")
 	for _, kill := range []string{"--kill-who=main --signal=STOP", "--signal=KILL"} {
 		h.run("until " + isRunning("1002") + "; do sleep .1; done")
 		h.run("systemctl kill " + kill + " vipd")
-		h.runWithin(maxFailoverDowntime, "while "+isRunning("1002")+"; do sleep .1; done")
+		h.runWithin(killedWithin, "while "+isRunning("1002")+"; do sleep .1; done")
 		h.run("systemctl kill --signal=CONT vipd || true")
 	}
 }

@@ -53,7 +53,7 @@ func buildImage(ctx context.Context, k kernel, o Options, dir, image string) err
 func fill(archive *cpioWriter, o Options, modules []string, initFile, testFile, pkgDir string) error {
 	work := task.Task{
 		Args: append([]string{"-test.v", "-test.run=" + o.Pattern}, o.Args...),
-		Env:  append([]string{Env + "=1", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/tmp"}, o.Env...),
+		Env:  append([]string{Env + "=1", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/tmp", "CI=" + os.Getenv("CI")}, o.Env...),
 	}
 	for _, m := range modules {
 		inside := "/modules/" + filepath.Base(m)

@@ -135,6 +135,7 @@ func TestHolderSurvivesQuorumLoss(t *testing.T) {
 	w := s.watch(f.addr())
 	holder := s.holder()
 	w.awaitServed(holder.Host.Name)
+	w.startTCP()
 
 	at := time.Now()
 	for _, n := range s.Except(holder) {
@@ -156,6 +157,7 @@ func TestPairFallback(t *testing.T) {
 	w := s.watch(f.addr())
 	holder := s.holder()
 	w.awaitServed(holder.Host.Name)
+	w.startTCP()
 	other := s.Except(holder)[0]
 	checkDowntime := func(what string, since time.Time, limit time.Duration) {
 		t.Helper()
@@ -371,10 +373,12 @@ func (w *watch) longestOutage(from time.Time) (longest time.Duration) {
 	return longest
 }
 
-// checkUninterrupted checks that no ping has been lost since an event.
+// checkUninterrupted checks that no ping and no connection has failed since an event. It needs startTCP.
 func (w *watch) checkUninterrupted(event string, since time.Time) {
 	w.Helper()
-	if lost := w.probe.Lost(w.addrs[0], since); lost > 0 {
-		w.Errorf("%s: %d pings were lost, want none", event, lost)
+	failed, _, err := w.tcp.Failures(w.Wait(), w.addrs[0], since)
+	w.Must(err)
+	if lost := w.probe.Lost(w.addrs[0], since); lost > 0 || failed > 0 {
+		w.Errorf("%s: %d pings and %d connections were lost, want none", event, lost, failed)
 	}
 }

@@ -90,6 +90,7 @@ func (s *scenario) awaitState(vrrpState string) api.VRRPStatus {
 type watch struct {
 	*scenario
 	probe *probe.Probe
+	tcp   *harness.TCPClient // nil before startTCP
 	addrs []netip.Addr
 	// healOverlap is how long two masters from different sides of a partition may overlap after it heals.
 	healOverlap time.Duration
@@ -118,6 +119,15 @@ func (s *scenario) watchWith(o probe.Options) *watch {
 	w := &watch{scenario: s, probe: p, addrs: o.Addrs}
 	s.Cleanup(func() { w.end() })
 	return w
+}
+
+// startTCP adds a client that connects to the addresses again and again.
+func (w *watch) startTCP() {
+	w.Helper()
+	var err error
+	w.tcp, err = w.StartTCPClient(w.addrs...)
+	w.Must(err)
+	w.Cleanup(func() { w.Must(w.tcp.Stop()) })
 }
 
 func (w *watch) end() {
