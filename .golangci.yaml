@@ -28,9 +28,9 @@ linters:
             - { pkg: vipd/cluster/control, desc: safety must not depend on the control tier }
             - { pkg: vipd/cluster/status, desc: safety must not depend on the status tier }
             - { pkg: vipd/cluster/api, desc: safety must not depend on the status tier }
-            - { pkg: vipd/cluster/condition, desc: safety must not depend on the status tier }
+            - { pkg: vipd/cluster/condition, desc: only control and status describe problems }
         control:
-          files: ["**/cluster/control/**", "!$test"]
+          files: ["**/cluster/{condition,control}/**", "!$test"]
           deny:
             - { pkg: vipd/cluster/status, desc: failover must work without the status tier }
             - { pkg: vipd/cluster/api, desc: failover must work without the status tier }

@@ -144,7 +144,7 @@ func (c Command) IsOpenToWitness(witness string) bool {
 // cause split brain, whatever its content, so the core accepts it from the other tiers.
 //
 // Declaring a node failed and removing one that is leaving are advisory too, once the leader has checked that they are
-// not premature.
+// not premature. The simulator's adversary proposes each of these commands; add any new one to it.
 func (c Command) IsAdvisory() bool {
 	_, op := c.operation()
 	switch op := op.(type) {

@@ -213,12 +213,20 @@ func (a *adversary) command() state.Command {
 	for _, name := range someOf(view.Catalog().Names) {
 		groups = append(groups, state.Expected{Group: name, Generation: view.Assignments[name].Generation})
 	}
+	why := state.Reason{Cause: pick(state.NodeFailed, state.DaemonStalled, state.QuorumLost), Node: a.node()}
+	active := state.GroupActive{Group: pick("g1", "unknown"), Generation: a.number(), Why: why}
 	return pick(
 		state.Command{Assign: &state.Assign{Moves: []state.Move{{Groups: groups, To: node}}}},
 		state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"g1": {node, a.node()}}}},
 		state.Command{SetPause: &state.SetPause{On: rand.N(2) == 0}},
 		state.Command{Ended: &state.Ended{Processes: []state.Process{process}, Failed: rand.N(2) == 0}},
 		state.Command{Remove: &state.Remove{Node: node}},
+		state.Command{EndDrill: &state.EndDrill{Index: a.number()}},
+		state.Command{Explain: &state.Explain{Why: why}},
+		state.Command{RecordEvents: &state.RecordEvents{
+			Node: node, Seq: view.Recorded[node].Seq + 1, Leads: rand.N(2) == 0, Active: []state.GroupActive{active},
+		}},
+		state.Command{StartDrill: &state.StartDrill{Node: node, Duration: time.Second}},
 		state.Command{SetGroups: &state.SetGroups{}},
 		state.Command{SetProfile: new(state.Fast)},
 		state.Command{ExtendLease: &state.ExtendLease{Node: node, Lease: pick(0, time.Minute)}},

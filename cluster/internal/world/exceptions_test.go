@@ -160,6 +160,7 @@ func TestExceptionsEndWithTheirConditions(t *testing.T) {
 		}
 		t.Run(string(e), func(t *testing.T) {
 			c := exceptionCases[e]
+			replay := labelWithReplay(t.Name(), 0)
 			w := run(t, c.setup, func(w *World) {
 				end := c.begin(w)
 				w.Within(2*failover, "g1 goes down", func() bool { return w.Holder("g1") == nil })
@@ -170,7 +171,7 @@ func TestExceptionsEndWithTheirConditions(t *testing.T) {
 				end()
 				w.expectReport("has been down for", c.lingers+handoverTime+2*checkInterval)
 			})
-			w.report(t, replayCommand(t.Name(), 0))
+			w.report(t, replay)
 			if covered := w.stats.downtime[e]; covered < time.Second {
 				t.Errorf("the exception covered only %v of the outage: %v", covered, w.stats.downtime)
 			}

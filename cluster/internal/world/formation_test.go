@@ -10,11 +10,12 @@ import (
 func playFromScratch(t *testing.T, s Setup, scenario func(*World)) {
 	t.Helper()
 	s.Seed += *seedFlag
+	replay := labelWithReplay(t.Name(), *seedFlag)
 	w := simulate(t, s, func(w *World) {
 		w.startAvailabilityCheck()
 		scenario(w)
 	})
-	w.report(t, replayCommand(t.Name(), *seedFlag))
+	w.report(t, replay)
 }
 
 // A group is served without interruption while hosts join, and no host logs a warning. The cluster survives the death

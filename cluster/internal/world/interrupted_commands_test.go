@@ -109,7 +109,7 @@ func TestInterruptedCommands(t *testing.T) {
 	need.Time(t)
 	for seed := range searchSeeds([]uint64{1, 2, 3}) {
 		for _, c := range interruptedCommands {
-			replay := replayCommand(t.Name()+"/"+strings.ReplaceAll(c.name, " ", "_"), seed)
+			replay := labelWithReplay(t.Name()+"/"+strings.ReplaceAll(c.name, " ", "_"), seed)
 			t.Run(fmt.Sprint(c.name, " seed ", seed), func(t *testing.T) {
 				run(t, Setup{Hosts: 3 + int(seed%2), Groups: 1, Seed: seed}, func(w *World) {
 					order := rand.Perm(len(w.hosts))

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -142,4 +143,16 @@ func TestStoppingLeaderPassesOverADeafVoter(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Raft refuses commands during a leadership transfer. An operator's command waits for its end instead of failing.
+func TestCommandDuringALeadershipTransfer(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		leader := w.awaitLeader()
+		target := w.Hosts(leader)[0]
+		target.Halt() // The transfer lasts until its timeout.
+		w.background.Go(func() { _ = leader.Node().RunningMember().Raft.Transfer(context.Background(), target.Name) })
+		w.Sleep(10 * time.Millisecond)
+		mustCall(leader, api.PauseRequest{On: true})
+	})
 }

@@ -16,5 +16,6 @@ func TestMain(m *testing.M) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
 	}
+	os.Setenv("GODEBUG", "tracebacklabels=1,"+os.Getenv("GODEBUG")) // See labelWithReplay.
 	os.Exit(m.Run())
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,7 +24,7 @@ const settledAfter = 8 * time.Second
 func TestPredictionsComeTrue(t *testing.T) {
 	need.Time(t)
 	for seed := range searchSeeds([]uint64{1, 2, 3, 4, 5, 6, 8, 124, 90087, 90459, 91053, 91233, 92565}) {
-		replay := replayCommand(t.Name(), seed)
+		replay := labelWithReplay(t.Name(), seed)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			run(t, Setup{Hosts: 3, Groups: 4, Witness: seed%2 == 0, Seed: seed}, func(w *World) {
 				random := rand.New(rand.NewPCG(seed, 0))
@@ -39,7 +40,9 @@ func TestPredictionsComeTrue(t *testing.T) {
 					w.judgeOnlySafety() // The availability check does not know how sets and weights interact.
 					p.checkFailingService(groups, random)
 				}
-				p.checkCrash(w.fullNodes()[random.IntN(len(w.fullNodes()))])
+				victim := w.fullNodes()[random.IntN(len(w.fullNodes()))]
+				p.checkCrash(victim)
+				p.checkLossOfQuorum(victim)
 			}).report(t, replay)
 		})
 	}
@@ -120,14 +123,23 @@ func (p predictions) checkFailingService(groups []state.Group, random *rand.Rand
 	for i := range groups {
 		groups[i].Checks = []state.CheckUse{{Name: service.Name, Weight: -20 * random.IntN(2)}}
 	}
-	mustCall(at, api.ApplyRequest{Groups: groups, Checks: []state.Check{service}, Force: true})
+	warnings := mustCall(at, api.ApplyRequest{Groups: groups, Checks: []state.Check{service}, Force: true}).Warnings
 	p.Sleep(settledAfter)
 
 	victim := p.fullNodes()[random.IntN(len(p.fullNodes()))]
 	failing := []api.CheckAt{{Node: victim.Name, Check: service.Name}}
 	predicted := p.after(mustCall(at, api.SimulateRequest{ChecksFail: failing}).Groups)
+	before := p.holders()
 	victim.SetService(false)
 	p.expect("simulate --check-fails", predicted)
+
+	for _, g := range groups {
+		isWarned := slices.ContainsFunc(warnings, func(text string) bool { return strings.Contains(text, "never move "+g.Name) })
+		isIndependent := g.Together == "" && g.Apart.Set == "" && !g.Balance
+		if isWarned && isIndependent && predicted[g.Name] != before[g.Name] {
+			p.Fail("apply warned that the check can never move %s, but it has", g.Name)
+		}
+	}
 }
 
 func (p predictions) checkDrill() {
@@ -180,6 +192,24 @@ func (p predictions) checkCrash(victim *Host) {
 		isDown := successor == "" || (successor != before[group] && p.Host(successor).serviceDown.Load())
 		if isDown != slices.ContainsFunc(status.FaultTolerance.Outages, namesGroup) {
 			p.Fail("the fault tolerance was %+v, but the holders are %v", status.FaultTolerance, predicted)
+		}
+	}
+}
+
+// checkLossOfQuorum makes a second node fail. One host remains, and serves nothing.
+func (p predictions) checkLossOfQuorum(failed *Host) {
+	at := p.Hosts(failed)[0]
+	victim := p.Hosts(failed, at)[0]
+	tolerance := p.statusAt(at).FaultTolerance
+	predicted := p.after(mustCall(at, api.SimulateRequest{NodesDown: []string{victim.Name}}).Groups)
+	before := p.holders()
+	victim.PowerOff()
+	p.expect("simulate --node-down", predicted)
+
+	for group := range before {
+		namesGroup := func(o api.Outage) bool { return o.Node == victim.Name && slices.Contains(o.Groups, group) }
+		if !slices.ContainsFunc(tolerance.Outages, namesGroup) {
+			p.Fail("the fault tolerance was %+v, but %s is down", tolerance, group)
 		}
 	}
 }

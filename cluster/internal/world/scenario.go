@@ -131,5 +131,6 @@ type Setup struct {
 func Play(t *testing.T, s Setup, scenario func(*World)) {
 	t.Helper()
 	s.Seed += *seedFlag
-	run(t, s, scenario).report(t, replayCommand(t.Name(), *seedFlag))
+	replay := labelWithReplay(t.Name(), *seedFlag)
+	run(t, s, scenario).report(t, replay)
 }

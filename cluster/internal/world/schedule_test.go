@@ -20,7 +20,7 @@ func TestRandomFaults(t *testing.T) {
 	var stats availabilityStats
 	schedules := 0
 	for seed := range searchSeeds(fixedSeeds) {
-		replay := replayCommand(t.Name(), seed)
+		replay := labelWithReplay(t.Name(), seed)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			setup, checks := randomSetup(seed)
 			w := run(t, setup, func(w *World) { w.playRandomSchedules(schedulesPerCluster, checks) })

@@ -1,12 +1,14 @@
 package world
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"iter"
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime/pprof"
 	"strings"
 	"testing"
 	"testing/cryptotest"
@@ -62,7 +64,7 @@ func searchSeeds(fixed []uint64) iter.Seq[uint64] {
 				seed = uint64(began.UnixMicro()) // Searches that start at different times share no seed.
 			}
 			for ; time.Since(began) < *searchTime; seed++ {
-				fmt.Println("seed", seed) // A panic in a daemon ends the process before any failure is reported.
+				fmt.Println("seed", seed) // This shows the progress, and which seed hangs.
 				if !yield(seed) {
 					return
 				}
@@ -79,8 +81,9 @@ func searchSeeds(fixed []uint64) iter.Seq[uint64] {
 	}
 }
 
-// replayCommand returns the command that runs a test or subtest again with a seed.
-func replayCommand(test string, seed uint64) string {
+// labelWithReplay returns the command that runs a test or subtest again with a seed. It also makes that command a label of
+// the calling goroutine and of all that it starts, because a panic in a daemon ends the process with only a traceback.
+func labelWithReplay(test string, seed uint64) string {
 	var levels []string
 	for level := range strings.SplitSeq(test, "/") {
 		levels = append(levels, regexp.QuoteMeta(level))
@@ -90,5 +93,6 @@ func replayCommand(test string, seed uint64) string {
 	if runtimeSeed == nil {
 		command += " (this binary was built without the overlay, so that run will differ)"
 	}
+	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("replay", command)))
 	return command
 }

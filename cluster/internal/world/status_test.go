@@ -40,7 +40,7 @@ func playSituations(t *testing.T, seeds []uint64) {
 		{Hosts: 5}, {Hosts: 3, Witness: true}, {Hosts: 4},
 	}
 	for seed := range searchSeeds(seeds) {
-		replay := replayCommand(t.Name(), seed)
+		replay := labelWithReplay(t.Name(), seed)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			setup := setups[seed%uint64(len(setups))]
 			setup.Groups = 2

@@ -27,7 +27,7 @@ import (
 func TestAdversaryWithRandomFaults(t *testing.T) {
 	need.Time(t)
 	for seed := range searchSeeds([]uint64{1, 2, 3, 4, 5, 6}) {
-		replay := replayCommand(t.Name(), seed)
+		replay := labelWithReplay(t.Name(), seed)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			setup, _ := randomSetup(seed)
 			setup.WithAdversary = true
