@@ -373,7 +373,7 @@ func (w *World) checkHolderIsUseful(g *groupHistory) {
 	switch {
 	case usesServiceCheck(g.spec) && failingFor(holder.faults.serviceUpAt) > checkFailoverTime:
 		problem = "service"
-	case g.spec.Probe && failingFor(latest(holder.faults.portUpAt, w.history.probersChangedAt)) > portFailoverTime:
+	case g.spec.Probe && failingFor(latest(holder.faults.portUpAt, w.history.probersChangedAt, w.aloneAt(holder))) > portFailoverTime:
 		problem = "switch port"
 	default:
 		return
@@ -381,6 +381,17 @@ func (w *World) checkHolderIsUseful(g *groupHistory) {
 	if h := w.replacementFor(g, problem == "service"); h != nil {
 		w.fail("%s still serves %s after its %s has failed, although %s is healthy", holder.Name, g.address, problem, h.Name)
 	}
+}
+
+// aloneAt returns when a host was last cut off from all other hosts, so that it could not compare its probes with theirs.
+func (w *World) aloneAt(h *Host) time.Time {
+	at := time.Now()
+	for _, peer := range w.fullNodes() {
+		if peer != h {
+			at = earliest(at, w.cutAt(h, []*Host{peer}))
+		}
+	}
+	return at
 }
 
 // replacementFor returns a host to which a group must be able to move now, or nil. With byPriority, the specification

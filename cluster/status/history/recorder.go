@@ -184,6 +184,9 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 		t = serving.Takeover{}
 	}
 	active.At = wallClock(ended.endedAt, cluster.Now)
+	if ended.after.holder == r.opts.Node {
+		t.Gap = 0 // Nobody handed the group over, so the outage began before this node waited for it.
+	}
 	active.Downtime = downtime(view, ended, t)
 
 	peerLostQuorum := slices.ContainsFunc(slices.Collect(maps.Keys(cluster.Current())), func(node string) bool {
