@@ -79,14 +79,21 @@ func (c *cluster) judge(spec *state.Group) *group {
 	case c.nodes[assigned] == api.Restarting:
 		// The kernel keeps serving if only the daemon is gone, but not if the host has died.
 		g.holder = assigned
-	case c.nodes[assigned] == api.Alive && !c.isReporting(assigned):
+	case c.isAliveButUnheard(assigned):
 		g.holder = assigned
 		g.state = api.GroupUnverified
 		g.add(condition.GroupUnverified, c.Local.Name+" is receiving no reports from "+assigned, time.Time{})
+	case slices.ContainsFunc(g.assignment.Next, c.isAliveButUnheard):
+		// That successor may have taken over, and this node may be too far behind in the log to know.
 	default:
 		c.judgeOutage(g)
 	}
 	return g
+}
+
+// isAliveButUnheard reports whether a node has a lease although its reports do not reach the local node.
+func (c *cluster) isAliveButUnheard(node string) bool {
+	return c.nodes[node] == api.Alive && !c.isReporting(node)
 }
 
 // reportedHolder returns the node whose current report says that it has a group, or "" if there is none. That need

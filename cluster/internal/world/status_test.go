@@ -20,7 +20,7 @@ import (
 // time, and compares every node's snapshot with what the simulator knows. If any node claims that one node can fail,
 // the test fails one. It then repairs everything, and compares the history with the outages that a client has seen.
 func TestStatusMatchesReality(t *testing.T) {
-	playSituations(t, append(seedsFrom(1, 12), 110234, 110313, 110532, 111155, 111317, 111631, 112202, 112376))
+	playSituations(t, append(seedsFrom(1, 12), 110234, 110313, 110532, 111155, 111317, 111631, 112202, 112376, 114505))
 }
 
 func TestLongStatusMatchesReality(t *testing.T) { playSituations(t, seedsFrom(13, 300)) }
@@ -308,7 +308,8 @@ func (s *situation) compare(status api.Status) {
 			// A node cannot know that a holder from which it receives nothing has lost its lease.
 			consistent = consistent || (truth.holder == "" && s.isCut(s.Host(g.Holder), s.Host(status.Node)))
 		case api.GroupUnknown:
-			consistent = !status.Quorum
+			isUnheard := func(h *Host) bool { return s.isCut(h, s.Host(status.Node)) }
+			consistent = !status.Quorum || slices.ContainsFunc(s.fullNodes(), isUnheard)
 		}
 		if !consistent || (status.Health == api.OK && !truth.served()) {
 			s.Fail("%s says that %s is %s on %q and that the cluster is %s, but the truth is %+v",
