@@ -230,8 +230,11 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.downAt, !isUp || inDrill)
 	mark(&h.world.history.probersChangedAt, isUp != history.isUp)
 	history.isUp = isUp
-	// A node in a drill pretends to have failed. One whose log has diverged hands over by a history that nobody shares.
-	if inDrill || status.diverged {
+	isBehind := status.view != nil && status.view.Index < h.world.history.view.Index
+	servesAfterRemoval := !isMember && isBehind && slices.Contains(h.world.eachAddress(h.serves), true)
+	// A node in a drill pretends to have failed. One whose log has diverged hands over by a history that nobody shares. One
+	// that learns late of its removal cannot hand over, because the voters ignore it by then.
+	if inDrill || status.diverged || servesAfterRemoval {
 		h.world.allowFailover()
 	}
 	if isUp && status.isAboutToLapse(h.world.history.view.Profile) && h.world.linksHaveCostALease(h) {
