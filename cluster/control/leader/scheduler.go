@@ -174,7 +174,8 @@ func (s *Scheduler) deferOrphans(
 			a := view.Assignments[e.Group]
 			worthWaiting := nodesStarting || len(a.Next) > 0
 			if a.Holder != "" {
-				worthWaiting = slices.Contains(a.Next, move.To) && !fitness[move.To].Yields(e.Group) // That node claims it.
+				// Only a successor that is fit claims the group by itself.
+				worthWaiting = slices.Contains(a.Next, move.To) && !fitness[move.To].Yields(e.Group)
 			}
 			if !orphaned || left <= 0 || !worthWaiting {
 				return false

@@ -164,6 +164,7 @@ func TestDowntime(t *testing.T) {
 		"a check failed just before":        {"web", ago(150*ms, false), 3 * ms, 150 * ms},
 		"unreachable before the move":       {"web", ago(4000*ms, false), 3 * ms, 4000 * ms},
 		"assigned long before the handover": {"web", ago(0, true), 10000 * ms, 200 * ms},
+		"the new holder had to probe":       {"web", ago(700*ms, true), 455 * ms, 700 * ms},
 		"a release script ran":              {"db", ago(350*ms, true), 3 * ms, 350 * ms},
 		"never seen to be served":           {"web", period{}, 20000 * ms, 0},
 	} {
