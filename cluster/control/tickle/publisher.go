@@ -72,6 +72,10 @@ func (p *Publisher) Run(ctx context.Context) error {
 	loop.Run(ctx, p.wake, func() time.Duration {
 		p.step(ctx)
 		p.stepped.Notify()
+		// After a wake-up shortly before a tick, UntilTick skips that tick, and with it the listing.
+		if untilListing := time.Until(p.listAfter); untilListing > 0 {
+			return min(untilListing, loop.UntilTick())
+		}
 		return loop.UntilTick()
 	})
 	return nil
