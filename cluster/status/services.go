@@ -63,6 +63,10 @@ func (s Services) SinceLastSuccess(group, node string) (since time.Duration, isO
 
 	since = c.silenceOf(node)
 	if served := c.servedWhileSilent(node); served > 0 {
+		if !c.Local.ReceivesRenewals {
+			// The node's last report may be newer than its last renewal, but no takeover is faster than this.
+			since = max(since, profile.FailoverTime())
+		}
 		return max(since-served, 0), false
 	}
 	if report.Holds[group] == 0 {
