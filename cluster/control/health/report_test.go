@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"vipd/cluster/core/promise"
@@ -117,6 +119,25 @@ func TestUnchangedReportIsNotSent(t *testing.T) {
 	r.report()
 	clustertest.Diff(t, "notifications", 1, len(changed))
 	clustertest.Diff(t, "reports", 2, len(*sent))
+}
+
+// The peers measure downtime from reports, so a stall in the middle of one must not hold back the next.
+func TestReportIsPromptAfterAStall(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a")
+	synctest.Test(t, func(t *testing.T) {
+		const stall = 30 * time.Second
+		stallOnce := sync.OnceFunc(func() { time.Sleep(stall) })
+		r, _ := reporterOf(view, func(*Report) { stallOnce() })
+		changed := loop.Subscribe(&r.opts.Store.Changed)
+		go func() { _ = r.Run(t.Context()) }()
+		<-changed
+		resumedAt := time.Now()
+		r.SetStopping(true)
+		<-changed
+		if delay := time.Since(resumedAt); delay > view.Profile.Renew {
+			t.Errorf("the next report took %v, want at most a renewal interval", delay)
+		}
+	})
 }
 
 func TestStaleReportsAreIgnored(t *testing.T) {

@@ -84,7 +84,8 @@ func (r *Reporter) SetStopping(stopping bool) {
 
 // restFactor is how long the Reporter rests after a report, as a multiple of the time that the report took. That is
 // normally a millisecond. An overloaded host would otherwise spend its CPU time on reporting problems instead of fixing
-// them.
+// them. No rest is longer than a renewal interval, because a report that seems slow may have been interrupted by a stall,
+// after which the peers need the next one promptly.
 const restFactor = 5
 
 // Run publishes reports until ctx ends.
@@ -93,7 +94,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 		if loop.Woken(r.outdated) || r.isOutdatedBy(r.opts.Replica.View()) || r.isRepetitionDue() {
 			began := time.Now()
 			r.report()
-			loop.Sleep(ctx, min(restFactor*time.Since(began), loop.Tick/2))
+			loop.Sleep(ctx, min(restFactor*time.Since(began), r.view.Profile.Renew))
 		}
 		return loop.UntilTick()
 	})
