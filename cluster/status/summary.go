@@ -51,7 +51,7 @@ func (c *cluster) summary(conditions condition.List, tolerance *api.FaultToleran
 	sentences = append(sentences, c.serviceSentences()...)
 	if rehearsed := nodesWith(conditions, condition.Drill); len(rehearsed) > 0 {
 		sentences = append(sentences, "A drill is rehearsing the failure of "+rehearsed[0]+".")
-	} else if tolerance == nil {
+	} else if c.report(self).Disk.Hangs {
 		sentences = append(sentences,
 			"The disk of "+self+" does not work, so ask another node whether the cluster would survive a failure.")
 	} else if sentence := toleranceSentence(tolerance); sentence != "" {

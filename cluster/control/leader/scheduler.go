@@ -171,13 +171,7 @@ func (s *Scheduler) deferOrphans(
 		plan.Moves[i].Groups = slices.DeleteFunc(move.Groups, func(e state.Expected) bool {
 			since, orphaned := orphanedAt[e.Group]
 			left := orphanGrace - now.Sub(since)
-			a := view.Assignments[e.Group]
-			worthWaiting := nodesStarting || len(a.Next) > 0
-			if a.Holder != "" {
-				// Only a successor that is fit claims the group by itself.
-				worthWaiting = slices.Contains(a.Next, move.To) && !fitness[move.To].Yields(e.Group)
-			}
-			if !orphaned || left <= 0 || !worthWaiting {
+			if !orphaned || left <= 0 || !isWorthWaiting(view.Assignments[e.Group], move.To, fitness, nodesStarting) {
 				return false
 			}
 			deferred = append(deferred, e.Group)
@@ -187,4 +181,14 @@ func (s *Scheduler) deferOrphans(
 	}
 	plan.Moves = slices.DeleteFunc(plan.Moves, func(m state.Move) bool { return len(m.Groups) == 0 })
 	return deferred, graceLeft
+}
+
+// isWorthWaiting reports whether an orphaned group may get a better holder, or the same one, without the leader. planned
+// is the node that the leader would choose now.
+func isWorthWaiting(a *state.Assignment, planned string, fitness placement.Health, nodesStarting bool) bool {
+	if a.Holder == "" {
+		return nodesStarting || len(a.Next) > 0
+	}
+	// The holder yields the group, and only a successor that is fit claims it by itself.
+	return slices.Contains(a.Next, planned) && !fitness[planned].Yields(a.Group)
 }

@@ -177,7 +177,7 @@ func (d *decider) evaluate(node string, set []*state.Group) Candidate {
 	return d.holders.evaluateSet(d.state.Nodes[node], d.health[node], set, set[0])
 }
 
-// reassign gives a set that no single holder can keep to the best node. If no node is eligible, the set is unassigned.
+// reassign moves a set that no single holder can keep to its next holder. If no node is eligible, the set is unassigned.
 func (d *decider) reassign(set []*state.Group, ranking []Candidate) {
 	move := state.Move{Reason: d.reassignReason(set, ranking)}
 	if next := d.nextHolder(set, ranking); next.Eligible {
@@ -259,13 +259,14 @@ func slowestOf(set []*state.Group) *state.Group {
 // Each such move reduces `apart` conflicts, or else raises the priority, or else evens out the load. A sequence of them
 // therefore terminates.
 func (d *decider) improvement(set []*state.Group, holder Candidate, ranking []Candidate) state.Move {
-	better := slices.IndexFunc(ranking, func(c Candidate) bool { return c.outranks(holder) })
+	if slices.ContainsFunc(set, func(g *state.Group) bool { return !g.Preempt }) {
+		return state.Move{}
+	}
 	g := slowestOf(set)
-	switch {
-	case slices.ContainsFunc(set, func(g *state.Group) bool { return !g.Preempt }):
-	case better >= 0:
+	if better := slices.IndexFunc(ranking, func(c Candidate) bool { return c.outranks(holder) }); better >= 0 {
 		return moveToBetter(g, holder, ranking[better])
-	case ranking[0].canPreempt() && g.Balance:
+	}
+	if g.Balance && ranking[0].canPreempt() {
 		return d.rebalance(holder, ranking, len(set))
 	}
 	return state.Move{}

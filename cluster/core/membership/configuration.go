@@ -142,31 +142,42 @@ func (c *Configuration) MayHaveExtendedLease(node string) bool {
 
 // CheckCommand returns an error if the leader must not commit a command now.
 func (c *Configuration) CheckCommand(cmd state.Command) error {
-	raft := c.options.Raft
-	declaresFailure := cmd.Ended != nil && cmd.Ended.Failed
-	if !declaresFailure && cmd.Remove == nil {
-		return nil
-	}
-	// A new leader's state lags behind its log. It may lack a member, or a restart-hold.
-	if err := raft.Barrier(barrierTimeout); err != nil {
-		return fmt.Errorf("%s: %w", cmd.Name(), err)
-	}
 	switch {
-	case declaresFailure:
-		// The state forgets the restart-hold of a failed node, and with it the longest lease in use.
-		for _, process := range cmd.Ended.Processes {
-			if c.MayHaveExtendedLease(process.Node) {
-				return fmt.Errorf("declare %s failed: %w", process.Node, ErrTooEarly)
-			}
-		}
+	case cmd.Ended != nil && cmd.Ended.Failed:
+		return c.checkFailure(cmd.Ended)
 	case cmd.Remove != nil:
-		// A new host could otherwise join under the same name, and would vote with an empty disk.
-		name := cmd.Remove.Node
-		view := raft.View()
-		isOut := raft.Servers()[name] == "" && raft.NewestConfig() == view.Voters.Index
-		if node := view.Nodes[name]; node != nil && !(node.Leaving && isOut) {
-			return fmt.Errorf("%w: %s has not left Raft's configuration", state.ErrInvalid, name)
+		return c.checkRemoval(cmd.Remove.Node)
+	}
+	return nil
+}
+
+// checkFailure refuses to declare a node failed while its restart-hold may still run. The state would forget that
+// restart-hold, and with it the longest lease in use.
+func (c *Configuration) checkFailure(ended *state.Ended) error {
+	// A new leader may not have applied the restart-hold yet.
+	if err := c.options.Raft.Barrier(barrierTimeout); err != nil {
+		return fmt.Errorf("declare a node failed: %w", err)
+	}
+	for _, process := range ended.Processes {
+		if c.MayHaveExtendedLease(process.Node) {
+			return fmt.Errorf("declare %s failed: %w", process.Node, ErrTooEarly)
 		}
+	}
+	return nil
+}
+
+// checkRemoval refuses to forget a node that is still in Raft's configuration. A new host could otherwise join under the
+// same name, and would vote with an empty disk.
+func (c *Configuration) checkRemoval(name string) error {
+	raft := c.options.Raft
+	// A new leader may not have applied the entry that added the node yet.
+	if err := raft.Barrier(barrierTimeout); err != nil {
+		return fmt.Errorf("remove %s: %w", name, err)
+	}
+	view := raft.View()
+	isOut := raft.Servers()[name] == "" && raft.NewestConfig() == view.Voters.Index
+	if node := view.Nodes[name]; node != nil && !(node.Leaving && isOut) {
+		return fmt.Errorf("%w: %s has not left Raft's configuration", state.ErrInvalid, name)
 	}
 	return nil
 }
