@@ -309,8 +309,8 @@ func (w *World) mustKeep(holder *Host, g *groupHistory, at time.Time) bool {
 	return at.After(lastReason.Add(w.failoverTime()))
 }
 
-// outsideMainPartAt returns when a cut link last left a host exchanging frames with at most half of the hosts. It then
-// yields to one that reaches more; see health.Segment. Neither host of a pair does.
+// outsideMainPartAt returns when a cut link last put a host outside the main part of its segment, which has more than half
+// of the hosts. Such a host yields to the main part; see health.Segment. The hosts of a pair never yield for this reason.
 func (w *World) outsideMainPartAt(h *Host) time.Time {
 	hosts := w.fullNodes()
 	if len(hosts) <= 2 {

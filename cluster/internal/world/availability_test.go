@@ -104,8 +104,11 @@ func (w *World) checkFault(fault singleFault, victim *Host) {
 
 type period struct{ from, to time.Time }
 
-// recordOutages polls a group every millisecond, like a client, until end is called. end returns the periods in which
-// no host served the group.
+// outagePollInterval is the resolution of recordOutages, which can miss a shorter outage.
+const outagePollInterval = time.Millisecond
+
+// recordOutages polls a group, like a client, until end is called. end returns the periods in which no host served the
+// group.
 func (w *World) recordOutages(group string) (end func() []period) {
 	stop := make(chan struct{})
 	var outages []period
@@ -115,7 +118,7 @@ func (w *World) recordOutages(group string) (end func() []period) {
 			select {
 			case <-stop:
 				return
-			case <-time.After(time.Millisecond):
+			case <-time.After(outagePollInterval):
 			}
 			isDown := w.Holder(group) == nil
 			if isDown && !wasDown {

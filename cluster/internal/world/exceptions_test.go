@@ -83,7 +83,8 @@ var exceptionCases = map[exception]exceptionCase{
 		third.RollBack(backup)
 		return func() {
 			holder.Start()
-			w.Sleep(failover) // its startup wait
+			w.Sleep(failover)
+			w.Within(recoveryTime, "its startup wait ends", func() bool { return !isInStartupWait(holder) })
 		}
 	}, state.LAN.Renew},
 
@@ -141,6 +142,13 @@ var exceptionCases = map[exception]exceptionCase{
 			}
 		}
 	}, 0},
+}
+
+// isInStartupWait reports whether the availability check excuses a voter that grants nothing.
+func isInStartupWait(voter *Host) bool {
+	voter.world.mu.Lock()
+	defer voter.world.mu.Unlock()
+	return voter.world.voterExcuse(voter).applies()
 }
 
 func combined(repairs ...func()) func() {

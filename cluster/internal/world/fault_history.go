@@ -262,7 +262,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.serviceDownAt, h.serviceDown.Load())
 	mark(&history.serviceUpAt, !h.serviceDown.Load())
 	mark(&history.portDownAt, h.unplugged+h.vipsFiltered > 0)
-	mark(&history.filteredAt, h.vipsFiltered > 0)
+	mark(&history.filteredAt, h.vipsFiltered > 0 || h.world.blackout)
 	mark(&history.portUpAt, h.unplugged == 0)
 	if entry != nil && entry.ExtendedLease != 0 {
 		history.extendRestartHold(now, entry.ExtendedLease, isUp)

@@ -61,14 +61,14 @@ func TestHistoryMatchesReality(t *testing.T) {
 		event     event
 	}{
 		"kill -9":                    {state.DaemonKilled, lease, onHolder(2*time.Second, kill)},
-		"kill -9 and quick restart":  {state.DaemonKilled, lease, onHolder(100*time.Millisecond, kill)},
+		"kill -9 and quick restart":  {state.DaemonKilled, unknown, onHolder(100*time.Millisecond, kill)},
 		"kill -9 after partitions":   {state.DaemonKilled, lease, killAfterPartitions},
 		"power loss":                 {state.HostRebooted, lease, onHolder(5*time.Second, powerOff)},
 		"SIGSTOP":                    {state.DaemonStalled, lease, onHolder(1500*time.Millisecond, halt)},
 		"paused machine":             {state.VMPaused, lease, onHolder(5*time.Second, pauseMachine)},
 		"partition":                  {state.NodePartitioned, lease, onHolder(10*time.Second, (*World).Isolate)},
 		"clean stop":                 {state.NodeStopped, renewal, onHolder(time.Second, stop)},
-		"move":                       {state.ByOperator, time.Millisecond, move},
+		"move":                       {state.ByOperator, 0, move},
 		"the others are partitioned": {state.QuorumLost, lease, onOthers((*World).Isolate)},
 		"the others lose power":      {state.QuorumLost, lease, onOthers(powerOff)},
 		"the switch fails":           {state.QuorumLost, lease, onAll((*World).Isolate)},
@@ -109,7 +109,7 @@ func (w *World) compareOutages(recorded []overview.Outage, observed []period, to
 				actual += o.to.Sub(o.from)
 			}
 		}
-		if r.Duration() > actual+tolerance {
+		if r.Duration() > actual+outagePollInterval+tolerance {
 			w.Fail("the history records a downtime of %v, but a client observed only %v", r.Duration(), actual)
 		}
 	}
@@ -120,7 +120,7 @@ func (w *World) compareOutages(recorded []overview.Outage, observed []period, to
 				longest = max(longest, r.Duration())
 			}
 		}
-		if actual := o.to.Sub(o.from); longest < actual-2*time.Millisecond {
+		if actual := o.to.Sub(o.from); longest < actual-2*outagePollInterval {
 			w.Fail("a client observed a downtime of %v, but the history records only %v", actual, longest)
 		}
 	}

@@ -41,8 +41,9 @@ func TestPredictionsComeTrue(t *testing.T) {
 					p.checkFailingService(groups, random)
 				}
 				victim := w.fullNodes()[random.IntN(len(w.fullNodes()))]
-				p.checkCrash(victim)
-				p.checkLossOfQuorum(victim)
+				p.checkCrash(w.fullNodes()[0], victim)
+				survivors := w.Hosts(victim)
+				p.checkCrash(survivors[0], survivors[1]) // This costs the quorum.
 			}).report(t, replay)
 		})
 	}
@@ -178,8 +179,8 @@ func (p predictions) checkUnpin(to *Host) {
 	}
 }
 
-func (p predictions) checkCrash(victim *Host) {
-	at := p.fullNodes()[0]
+// checkCrash asks a host what a failure of victim would do, and then powers victim off.
+func (p predictions) checkCrash(at, victim *Host) {
 	status := p.statusAt(at)
 	predicted := p.after(mustCall(at, api.SimulateRequest{NodesDown: []string{victim.Name}}).Groups)
 	before := p.holders()
@@ -192,24 +193,6 @@ func (p predictions) checkCrash(victim *Host) {
 		isDown := successor == "" || (successor != before[group] && p.Host(successor).serviceDown.Load())
 		if isDown != slices.ContainsFunc(status.FaultTolerance.Outages, namesGroup) {
 			p.Fail("the fault tolerance was %+v, but the holders are %v", status.FaultTolerance, predicted)
-		}
-	}
-}
-
-// checkLossOfQuorum makes a second node fail. One host remains, and serves nothing.
-func (p predictions) checkLossOfQuorum(failed *Host) {
-	at := p.Hosts(failed)[0]
-	victim := p.Hosts(failed, at)[0]
-	tolerance := p.statusAt(at).FaultTolerance
-	predicted := p.after(mustCall(at, api.SimulateRequest{NodesDown: []string{victim.Name}}).Groups)
-	before := p.holders()
-	victim.PowerOff()
-	p.expect("simulate --node-down", predicted)
-
-	for group := range before {
-		namesGroup := func(o api.Outage) bool { return o.Node == victim.Name && slices.Contains(o.Groups, group) }
-		if !slices.ContainsFunc(tolerance.Outages, namesGroup) {
-			p.Fail("the fault tolerance was %+v, but %s is down", tolerance, group)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/membership"
+	"vipd/cluster/core/state"
 	"vipd/storage"
 )
 
@@ -56,8 +57,9 @@ func TestRecoverFromOneVoter(t *testing.T) {
 		request := api.RecoverRequest{Yes: true, Lost: []string{leader.Name}, DownFor: 40 * time.Second}
 		expectRefusal(survivor, request, "name each with --lost")
 		request.Lost = append(request.Lost, holder.Name)
+		restartHoldEnd := time.Now().Add(state.MaxLease - request.DownFor)
 		mustCall(survivor, request)
-		w.Sleep(15 * time.Second)
+		w.Sleep(time.Until(restartHoldEnd))
 		w.expectNoHolder("g1", "a lost host may still have a restart-hold")
 		w.awaitHolder("g1", survivor, 10*time.Second)
 		holder.Start()
