@@ -28,8 +28,8 @@ const (
 	// takeoverTime is how long the node stays silent after its lease has expired. It bounds the downtime if no
 	// successor takes over.
 	takeoverTime = 2 * time.Second
-	// probeTime is how long other nodes take to find out that an address is unreachable on its new holder.
-	probeTime = 4 * time.Second
+	// probeTime is how long the probes take to show that an address is unreachable, and its new holder takes to yield it.
+	probeTime = 6 * time.Second
 	// reportTime is how long a node takes to learn of a new holder and to report the result of a check.
 	reportTime = time.Second
 	// settleTimeout is how long a drill waits for its groups to be served again, in addition to their prepare scripts.
