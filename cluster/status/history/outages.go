@@ -61,7 +61,7 @@ type timeline struct {
 // period is a time in which one node served a group's clients. The zero period means that none is known.
 type period struct {
 	holder string
-	// from is zero if the period began before this process first saw it.
+	// from is the earliest time at which the period can have begun. It is zero if this process does not know one.
 	from, until promise.Instant
 	isOrderly   bool // the holder handed the group over, and nothing had failed
 }
@@ -177,8 +177,11 @@ func (o *Outages) advance(t *timeline, view *state.State, group string, service 
 			o.ended.Notify()
 		}
 		next := period{holder: service.Holder, until: now.Add(-view.Profile.Renew)}
-		if sawItBegin := t.last.holder != "" || previous.State == api.GroupDown || isHere; sawItBegin {
-			next.from = next.until // The snapshot lags behind by up to that much.
+		switch {
+		case previous.State == api.GroupUnknown && !isHere:
+			next.from = t.last.until // The period may have begun at any time while this node could not see the group.
+		case t.last.holder != "" || previous.State == api.GroupDown || isHere:
+			next.from = next.until // This node saw the period begin, in a snapshot that lags by up to a renewal interval.
 		}
 		*t = timeline{last: next, current: service}
 	}
