@@ -123,7 +123,7 @@ func (w *World) groupHistory(ip netip.Addr) *groupHistory {
 	if w.groups[ip] == nil {
 		w.groups[ip] = &groupHistory{address: ip, changedAt: time.Now(), hosts: map[*Host]*placeHistory{}}
 		for _, h := range w.hosts {
-			w.groups[ip].hosts[h] = &placeHistory{}
+			w.groups[ip].hosts[h] = &placeHistory{outOfLineAt: time.Now()}
 		}
 	}
 	return w.groups[ip]
