@@ -64,8 +64,7 @@ func (s Services) SinceLastSuccess(group, node string) (since time.Duration, isO
 	since = c.silenceOf(node)
 	if served := c.servedWhileSilent(node); served > 0 {
 		if !c.Local.ReceivesRenewals {
-			// The node's last report may be newer than its last renewal, which came at least a failover time before a takeover.
-			since = max(since, profile.FailoverTime())
+			since += profile.Renew // The node's last renewal can be that much older than its last report.
 		}
 		return max(since-served, 0), false
 	}

@@ -76,7 +76,8 @@ func checkDrill(w *World, operator *Host) {
 	seen := outages[0].to.Sub(outages[0].from)
 	resolution := 30 * time.Millisecond
 	if role(operator, w.Holder("g1")) == "learner" {
-		resolution += loop.Tick // A learner receives no renewals, so it counts from the old holder's last report.
+		// A learner receives no renewals, so it counts from one renewal interval before the old holder's last report.
+		resolution += loop.Tick + state.LAN.Renew
 	}
 	if failover.Downtime < seen-2*time.Millisecond || failover.Downtime > seen+resolution {
 		w.Fail("the client saw %v of downtime, but the drill reports %v", seen, failover.Downtime)
