@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/core/state"
 )
 
-// The simulator checks three rules in every scenario:
+// The simulator checks three rules in every scenario that does not call judgeOnlySafety:
 //
 //  1. A healthy holder that reaches a quorum is never interrupted, except by a planned move.
 //  2. Any other group has a holder one lease after the last fault, plus a margin. Without a recent fault, a group is down
@@ -131,8 +131,13 @@ func (w *World) groupHistory(ip netip.Addr) *groupHistory {
 
 // recordInterruption records that a host has just stopped serving an address. The caller holds mu.
 func (w *World) recordInterruption(h *Host, ip netip.Addr) {
-	if g := w.groups[ip]; g != nil && g.holder != nil {
-		g.interrupted = append(g.interrupted, interruption{holder: h, at: time.Now()})
+	g := w.groups[ip]
+	if g == nil || g.holder == nil {
+		return
+	}
+	g.interrupted = append(g.interrupted, interruption{holder: h, at: time.Now()})
+	if h.faults.cannotHandOver {
+		w.allowFailover()
 	}
 }
 

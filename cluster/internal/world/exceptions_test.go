@@ -301,6 +301,18 @@ func TestSlowFailoverIsReported(t *testing.T) {
 	})
 }
 
+// A drill is a failure like any other, so its failover may take no longer.
+func TestSlowFailoverInADrillIsReported(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		holder := w.Holder("g1")
+		awaitHealthy(holder)
+		w.background.Go(func() { _, _ = drillAt(holder) })
+		w.Within(2*failover, "g1 goes down", func() bool { return w.Holder("g1") == nil })
+		w.setBlackout()
+		w.expectReport("has been down for", state.LAN.Lease/2)
+	})
+}
+
 // lastInLine returns the host that would take g1 last.
 func lastInLine(w *World) *Host {
 	w.mu.Lock()

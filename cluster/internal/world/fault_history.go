@@ -44,6 +44,11 @@ type hostHistory struct {
 
 	lostDatagrams []time.Time // when lossy links dropped the latest ones from or to the host
 
+	isSilent bool // for a drill
+	// cannotHandOver is set while the node's log has diverged, so that it follows a history that nobody shares, and while it
+	// has not learned of its removal, after which the voters ignore it. The groups that it gives up need a failover.
+	cannotHandOver bool
+
 	isUp       bool
 	downAt     time.Time // the daemon was not running as a member, or received no datagrams
 	lapsedAt   time.Time // lost or late packets, or the former voters, were costing the node its lease
@@ -230,13 +235,12 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.downAt, !isUp || inDrill)
 	mark(&h.world.history.probersChangedAt, isUp != history.isUp)
 	history.isUp = isUp
-	isBehind := status.view != nil && status.view.Index < h.world.history.view.Index
-	servesAfterRemoval := !isMember && isBehind && slices.Contains(h.world.eachAddress(h.serves), true)
-	// A node in a drill pretends to have failed. One whose log has diverged hands over by a history that nobody shares. One
-	// that learns late of its removal cannot hand over, because the voters ignore it by then.
-	if inDrill || status.diverged || servesAfterRemoval {
+	if status.silent != history.isSilent { // The silence of a drill is a fault, which begins and ends.
 		h.world.allowFailover()
 	}
+	history.isSilent = status.silent
+	isBehind := status.view != nil && status.view.Index < h.world.history.view.Index
+	history.cannotHandOver = status.diverged || (!isMember && isBehind)
 	if isUp && status.isAboutToLapse(h.world.history.view.Profile) && h.world.linksHaveCostALease(h) {
 		history.lapsedAt = now
 		h.world.allowFailover()

@@ -23,6 +23,7 @@ type memberStatus struct {
 	mayGrant     bool
 	diskFailed   bool
 	diverged     bool
+	silent       bool          // a drill drops the node's renewals and reports
 	blackholes   int           // how many groups the node remembers as blackholed
 	stopping     bool          // the member is handing over its groups, for example because it leaves the cluster
 	maxLease     time.Duration // the longest lease that the voter may have granted, by its disk and its log
@@ -79,6 +80,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		mayGrant:     m.Raft.MayPromise(),
 		diskFailed:   m.Raft.DiskErr() != nil,
 		diverged:     m.Raft.Diverged() != nil,
+		silent:       m.Control.Drills.IsSilent(),
 		blackholes:   len(report.Blackholed),
 		stopping:     report.Stopping,
 		maxLease:     max(m.Stores.Voter.MaxLease(), view.MaxLeaseInUse()),

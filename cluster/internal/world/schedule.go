@@ -176,9 +176,15 @@ func randomDuration(random *rand.Rand) time.Duration {
 func (h *Host) injectHostFault(random *rand.Rand, o *operator) {
 	w := h.world
 	duration := randomDuration(random)
+	const rollbackKind = 11
+	kind := random.IntN(13)
+	if kind == rollbackKind && !h.mayRollBack(o) {
+		h.backUp()
+		return
+	}
 	w.countFault(h)
 	repair := h.Start
-	switch random.IntN(13) {
+	switch kind {
 	case 0:
 		h.Kill()
 	case 1:
@@ -214,8 +220,8 @@ func (h *Host) injectHostFault(random *rand.Rand, o *operator) {
 			return // the operator does not restart after all
 		}
 		h.Stop()
-	case 11:
-		h.backUpOrRollBack(o)
+	case rollbackKind:
+		h.rollBackToBackup(o)
 		return
 	case 12:
 		h.ReloadFirewall(duration / 4)
@@ -225,19 +231,25 @@ func (h *Host) injectHostFault(random *rand.Rand, o *operator) {
 	repair()
 }
 
-// backUpOrRollBack takes a backup of the host's disk if there is none, and otherwise restores it.
-func (h *Host) backUpOrRollBack(o *operator) {
-	// Rolling back several disks could lose committed entries, and a rollback after a removal needs an operator.
-	w := h.world
-	victim := w.hosts[w.setup.Seed/16%uint64(len(w.hosts))]
-	switch {
-	case h != victim || o.hasRemovedANode.Load():
-	case h.backup.files == nil:
+// rollbackVictim returns the only host whose disk a random schedule rolls back. Rolling back several disks could lose
+// committed entries.
+func (w *World) rollbackVictim() *Host { return w.hosts[w.setup.Seed/16%uint64(len(w.hosts))] }
+
+// backUp takes a backup of the victim's disk, unless there is one. It does nothing on other hosts.
+func (h *Host) backUp() {
+	if h == h.world.rollbackVictim() && h.backup.files == nil {
 		h.backup = Snapshot{h.disk.image()}
-	default:
-		o.rolledBack.Store(&rollback{host: h, at: time.Now()})
-		h.RollBack(h.backup)
 	}
+}
+
+// mayRollBack reports whether the host has a backup, and would rejoin from it. After a removal, that needs an operator.
+func (h *Host) mayRollBack(o *operator) bool {
+	return h.backup.files != nil && !o.hasRemovedANode.Load()
+}
+
+func (h *Host) rollBackToBackup(o *operator) {
+	o.rolledBack.Store(&rollback{host: h, at: time.Now()})
+	h.RollBack(h.backup)
 }
 
 // injectNetworkFault injects one fault of the cluster's network, and repairs it later.

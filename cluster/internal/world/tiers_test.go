@@ -34,9 +34,15 @@ func TestAdversaryWithRandomFaults(t *testing.T) {
 			run(t, setup, func(w *World) {
 				w.installRandomHooks()
 				o := newOperator(w, false)
+				victim := w.rollbackVictim()
+				victim.backUp()
 				end := w.Hijack()
 				w.beginSchedule(seed)
 				w.injectRandomFaults(seed, o)
+				if victim.mayRollBack(o) {
+					victim.rollBackToBackup(o) // The schedule itself does that only now and then.
+					w.Sleep(10 * time.Second)
+				}
 				w.repairNetwork()
 				end()
 				w.Sleep(settleTimeout)
