@@ -234,12 +234,10 @@ func TestManyAddresses(t *testing.T) {
 	await(t, p, addrs[199], "node1")
 	// One report covers all addresses. A report for each would fall behind the growing recording on a busy machine.
 	needsReplies := func(a AddressReport) bool { return a.Echo.Answered < 5 }
-	for deadline := time.Now().Add(waitTimeout); slices.ContainsFunc(p.Report().Addresses, needsReplies); {
-		if time.Now().After(deadline) {
-			t.Fatalf("an address has fewer than five replies after %v", waitTimeout)
-		}
-		pause(100 * time.Millisecond)
-	}
+	poll.Until(t, "each address has five replies", func() bool {
+		pause(100 * time.Millisecond) // A report is expensive, and competes with the probe.
+		return !slices.ContainsFunc(p.Report().Addresses, needsReplies)
+	})
 	r, err := p.Stop()
 	if err != nil {
 		t.Fatal(err)

@@ -3,8 +3,8 @@ package announce
 import (
 	"bytes"
 	"testing"
-	"time"
 
+	"vipd/e2e/poll"
 	"vipd/vip/internal/nstest"
 )
 
@@ -24,10 +24,11 @@ func TestHello(t *testing.T) {
 	if err := a.Send([]byte("c1\na")); err != nil {
 		t.Fatal(err)
 	}
-	got := b.Receive()
-	for deadline := time.Now().Add(waitTimeout); len(got) == 0 && time.Now().Before(deadline); {
+	var got [][]byte
+	poll.Until(t, "a hello arrives", func() bool {
 		got = b.Receive()
-	}
+		return len(got) > 0
+	})
 	if len(got) != 1 || !bytes.Equal(got[0], []byte("c1\na")) {
 		t.Errorf("received %q, want the one hello", got)
 	}

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
+	"vipd/e2e/poll"
 	"vipd/vip/internal/nstest"
 )
 
@@ -29,19 +29,12 @@ func TestLinkTestWaitsForAForwardingPort(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer test.Close()
-		ticker := time.NewTicker(10 * time.Millisecond)
-		defer ticker.Stop()
-		for deadline := time.Now().Add(20 * time.Second); ; <-ticker.C {
-			if time.Now().After(deadline) {
-				t.Fatalf("no reply from %s", neighbour)
-			}
+		poll.Until(t, neighbour.String()+" replies", func() bool {
 			if err := test.SendProbes([]netip.Addr{neighbour}); err != nil {
 				t.Fatal(err)
 			}
-			if test.Received() {
-				break
-			}
-		}
+			return test.Received()
+		})
 		if !forwarding(t, "port0") { // the bridge is a host in this test, and replies as well
 			t.Error("the link test passed before the port was forwarding")
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/script"
+	"vipd/e2e/poll"
 )
 
 // await evaluates condition after each change until it is true.
@@ -111,17 +111,13 @@ func TestMonitorLeavesNothingBehind(t *testing.T) {
 
 func readPid(t *testing.T, file string) int {
 	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
-	for time.Now().Before(deadline) {
-		var pid int
-		if text, err := os.ReadFile(file); err == nil {
-			if n, _ := fmt.Sscan(strings.TrimSpace(string(text)), &pid); n == 1 {
-				return pid
-			}
-		}
-	}
-	t.Fatalf("%s does not contain a PID", file)
-	return 0
+	var pid int
+	poll.Until(t, file+" contains a PID", func() bool {
+		text, _ := os.ReadFile(file)
+		n, _ := fmt.Sscan(string(text), &pid)
+		return n == 1
+	})
+	return pid
 }
 
 func awaitExit(t *testing.T, file string) {
