@@ -71,7 +71,7 @@ func (r holdRequest) validate() error {
 	switch {
 	case r.vrrpGroup != "":
 		return fmt.Errorf("%s uses VRRP, so other routers would take it over during the restart; "+
-			"move it to another node first", r.vrrpGroup)
+			"restart vipd without a restart-hold, and it hands its groups over before it stops", r.vrrpGroup)
 	case r.duration < minHold || r.duration > state.MaxLease:
 		return fmt.Errorf("a restart-hold must last between %v and %v, not %v", minHold, state.MaxLease, r.duration)
 	case r.duration <= r.profile.Lease:

@@ -28,8 +28,8 @@ func TestLongRebootsInAnyOrder(t *testing.T) {
 	checkRequests(maxRequestDelay)
 }
 
-// Two hosts without a witness need nothing but `on_quorum_loss: vrrp`. Either can be rebooted, and the last one alive serves,
-// even after a reboot of its own.
+// Two hosts without a witness need nothing but `on_quorum_loss: vrrp`. Either can be rebooted or upgraded, and the last one
+// alive serves, even after a reboot of its own.
 func TestLongPairWithoutWitness(t *testing.T) {
 	s := newScenario(t, debian, builtPackage(t))
 	s.hosts = s.hosts[:2]
@@ -43,10 +43,13 @@ func TestLongPairWithoutWitness(t *testing.T) {
 	before := time.Now()
 	checkRequests := s.sendRequests()
 	for _, h := range []*host{host2, host1} {
-		s.awaitDispensable(h)
-		h.reboot()
-		h.run("until [ $(vipctl status | grep -c ' voter  *alive ') = 2 ]; do sleep .1; done")
-		w.awaitHolder("host1")
+		restartDaemon := func() { h.run("systemctl restart vipd") }
+		for _, maintain := range []func(){h.reboot, restartDaemon} {
+			s.awaitDispensable(h)
+			maintain()
+			h.run("until [ $(vipctl status | grep -c ' voter  *alive ') = 2 ]; do sleep .1; done")
+			w.awaitHolder("host1")
+		}
 	}
 	w.checkDowntime(before, maxPlannedDowntime)
 	checkRequests(maxRequestDelay)
