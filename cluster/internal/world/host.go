@@ -145,8 +145,16 @@ func (h *Host) Stop() {
 	h.unit.Lock()
 	defer h.unit.Unlock()
 	h.world.note("the daemon on %s receives SIGTERM", h.Name)
-	if p := h.requestStop(); p != nil {
-		<-p.ended
+	p := h.requestStop()
+	if p == nil {
+		return
+	}
+	<-p.ended
+	h.world.mu.Lock()
+	defer h.world.mu.Unlock()
+	// A clean stop alone costs nothing, but its vote may be the one that another holder needs for a quorum.
+	if h.world.history.view != nil && h.world.isAnotherHostDisturbed(h) {
+		h.world.allowFailover()
 	}
 }
 
