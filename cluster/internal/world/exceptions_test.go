@@ -144,11 +144,11 @@ var exceptionCases = map[exception]exceptionCase{
 	}, 0},
 }
 
-// isInStartupWait reports whether the availability check excuses a voter that grants nothing.
+// isInStartupWait reports whether the last availability check has excused a voter that grants nothing.
 func isInStartupWait(voter *Host) bool {
 	voter.world.mu.Lock()
 	defer voter.world.mu.Unlock()
-	return voter.world.voterExcuse(voter).applies()
+	return time.Since(voter.world.voterExcuse(voter).until) <= checkInterval
 }
 
 func combined(repairs ...func()) func() {

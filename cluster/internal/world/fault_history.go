@@ -45,8 +45,8 @@ type hostHistory struct {
 	lostDatagrams []time.Time // when lossy links dropped the latest ones from or to the host
 
 	isSilent bool // for a drill
-	// cannotHandOver is set while the node's log has diverged, so that it follows a history that nobody shares, and while it
-	// has not learned of its removal, after which the voters ignore it. The groups that it gives up need a failover.
+	// cannotHandOver is set while the node acts on a state that the others do not share: its log has diverged, or it has not
+	// learned of a move or of its own removal. The groups that it then gives up need a failover.
 	cannotHandOver bool
 
 	isUp       bool
@@ -240,7 +240,8 @@ func (h *Host) sampleFaults(now time.Time) {
 	}
 	history.isSilent = status.silent
 	isBehind := status.view != nil && status.view.Index < h.world.history.view.Index
-	history.cannotHandOver = status.diverged || (!isMember && isBehind)
+	hasMissedAMove := now.Sub(history.behindAt) <= statusInterval
+	history.cannotHandOver = status.diverged || hasMissedAMove || (!isMember && isBehind)
 	if isUp && status.isAboutToLapse(h.world.history.view.Profile) && h.world.linksHaveCostALease(h) {
 		history.lapsedAt = now
 		h.world.allowFailover()
