@@ -244,11 +244,16 @@ func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cl
 // isMissedByMainPart reports whether a peer that shares a group with self misses its hellos and sees no tie. That peer is in
 // a main part with nodes whose reports do not reach this one.
 func isMissedByMainPart(view *state.State, reports map[string]health.Report, self, iface string) bool {
+	isIsolatedPeer := func(node string) bool {
+		_, isIsolated := reports[node].IsolatedOn[iface]
+		return isIsolated && node != self
+	}
 	for peer, report := range reports {
 		_, isTied := report.NeighborTests[iface]
-		_, isIsolated := report.IsolatedOn[iface]
-		missesOnlySelf := slices.Equal(report.MissingHellos[iface], []string{self})
-		if missesOnlySelf && !isTied && !isIsolated && view.Nodes[peer].Live() && shareGroup(view, iface, self, peer) {
+		// A peer that misses a working node as well may be the one that is cut off.
+		missing := slices.DeleteFunc(slices.Clone(report.MissingHellos[iface]), isIsolatedPeer)
+		missesOnlySelf := slices.Equal(missing, []string{self})
+		if missesOnlySelf && !isTied && !isIsolatedPeer(peer) && view.Nodes[peer].Live() && shareGroup(view, iface, self, peer) {
 			return true
 		}
 	}

@@ -20,7 +20,7 @@ import (
 // time, and compares every node's snapshot with what the simulator knows. If any node claims that one node can fail,
 // the test fails one. It then repairs everything, and compares the history with the outages that a client has seen.
 func TestStatusMatchesReality(t *testing.T) {
-	regressions := []uint64{110234, 110313, 110532, 111155, 111317, 111631, 112202, 112376, 114505, 115096, 160143}
+	regressions := []uint64{110234, 110313, 110532, 111155, 111317, 111631, 112202, 112376, 114505, 115096, 160143, 161145}
 	playSituations(t, append(seedsFrom(1, 12), regressions...))
 }
 
