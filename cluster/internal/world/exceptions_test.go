@@ -83,8 +83,8 @@ var exceptionCases = map[exception]exceptionCase{
 		third.RollBack(backup)
 		return func() {
 			holder.Start()
-			w.Sleep(failover)
-			w.Within(recoveryTime, "its startup wait ends", func() bool { return !isInStartupWait(holder) })
+			w.Sleep(state.LAN.Renew) // until the availability check has seen it start
+			w.Within(recoveryTime, "a second voter may grant", func() bool { return mayGrant(holder) || mayGrant(third) })
 		}
 	}, state.LAN.Renew},
 
@@ -144,11 +144,11 @@ var exceptionCases = map[exception]exceptionCase{
 	}, 0},
 }
 
-// isInStartupWait reports whether the last availability check has excused a voter that grants nothing.
-func isInStartupWait(voter *Host) bool {
+// mayGrant reports whether a running voter has its data, and had ended its startup wait by the last availability check.
+func mayGrant(voter *Host) bool {
 	voter.world.mu.Lock()
 	defer voter.world.mu.Unlock()
-	return time.Since(voter.world.voterExcuse(voter).until) <= checkInterval
+	return !voter.lostData && time.Since(voter.world.voterExcuse(voter).until) > checkInterval
 }
 
 func combined(repairs ...func()) func() {
