@@ -172,7 +172,8 @@ compare: ## compare vipd with five alternatives and write docs/comparison.md (ne
 	@.ci/setup compare
 	@$(MAKE) --no-print-directory build
 	$(BUILD) -o bin/bench ./e2e/bench
-	VIPD_BIN=$(CURDIR)/bin bin/bench compare $(if $(QUICK),-quick $(FOR)) -runs "$(RUNS)" -products "$(PRODUCTS)" -faults "$(FAULTS)"
+	VIPD_BIN=$(CURDIR)/bin bin/bench compare $(if $(QUICK),-quick $(FOR)) $(if $(RESUME),-resume) \
+		-runs "$(RUNS)" -products "$(PRODUCTS)" -faults "$(FAULTS)"
 
 setup: ## install the prerequisites of all targets
 	@.ci/setup long

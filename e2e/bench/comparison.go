@@ -21,6 +21,7 @@ type comparisonOptions struct {
 	// timeLimit, if positive, selects the quick mode.
 	timeLimit time.Duration
 	runs      int
+	resume    bool
 	// products and faults are comma-separated IDs. An empty list selects all.
 	products, faults string
 }
@@ -32,6 +33,7 @@ func runComparison(ctx context.Context, args []string, logger *log.Logger) error
 	flags.DurationVar(&o.timeLimit, "quick", 0,
 		"measure all products at the same time, and start no further repetitions after this `duration`")
 	flags.IntVar(&o.runs, "runs", 3, "repetitions of each fault")
+	flags.BoolVar(&o.resume, "resume", false, "continue an interrupted run of the whole table")
 	flags.StringVar(&o.products, "products", "", "measure only these columns, such as vipd,keepalived:100ms")
 	flags.StringVar(&o.faults, "faults", "", "measure only these rows, such as cut,longest-pause")
 	if err := flags.Parse(args); err != nil {
@@ -49,6 +51,16 @@ func runComparison(ctx context.Context, args []string, logger *log.Logger) error
 	r.results.Concurrent = o.timeLimit > 0
 	r.results.ProbeInterval = 10 * time.Millisecond
 
+	isWholeTable := o.products == "" && o.faults == ""
+	if isWholeTable && !r.results.Concurrent {
+		r.checkpoint = comparisonPage.incompletePath()
+	}
+	if o.resume {
+		if err := r.resume(); err != nil {
+			return fmt.Errorf("cannot resume: %w", err)
+		}
+	}
+
 	allJobs := append([]job{r.idleJob(), r.longestPauseJob()}, r.trialJobs(comparedFaults, o.runs)...)
 	jobs, faultErr := selectByID(allJobs, o.faults, func(j job) string { return j.id })
 	settings, productErr := selectByID(comparedSettings(bin), o.products, func(s setting) string { return s.id })
@@ -56,14 +68,17 @@ func runComparison(ctx context.Context, args []string, logger *log.Logger) error
 		return err
 	}
 	for _, b := range o.batches(settings, jobs) {
+		if b = b.without(r.results); len(b.jobs) == 0 {
+			continue
+		}
 		if err := r.run(ctx, b); err != nil {
 			return comparisonPage.rescue(r.results, err)
 		}
 	}
-	if o.products == "" && o.faults == "" {
-		return comparisonPage.publish(r.results)
+	if isWholeTable {
+		return errors.Join(comparisonPage.publish(r.results), r.results.failure())
 	}
-	r.results.finish()
+	r.results.updateTotals()
 	return errors.Join(printCells(r.results, settings), r.results.save(selectedCellsPath))
 }
 
@@ -92,7 +107,7 @@ func (o comparisonOptions) batches(settings []setting, jobs []job) []batch {
 			batch{settings: plain, jobs: plainJobs, timeLimit: o.timeLimit},
 			batch{settings: checked, jobs: checkedJobs, timeLimit: o.timeLimit / 10})
 	}
-	return slices.DeleteFunc(batches, func(b batch) bool { return len(b.jobs) == 0 })
+	return batches
 }
 
 // printCells prints the measured cells as they would appear on the page. It returns an error if a job has failed.
@@ -104,10 +119,7 @@ func printCells(r *results, settings []setting) error {
 			}
 		}
 	}
-	if len(r.Failed) > 0 {
-		return fmt.Errorf("no result for %s", strings.Join(r.Failed, ", "))
-	}
-	return nil
+	return r.failure()
 }
 
 // selectByID returns the items whose IDs are in a comma-separated list, or all items if the list is empty.

@@ -30,9 +30,12 @@ const (
 
 func (p page) resultsPath() string { return filepath.Join("e2e/bench/results", p.name+".json") }
 
+// incompletePath returns where the results of an unfinished run are kept.
+func (p page) incompletePath() string { return filepath.Join("bin", p.name+"-incomplete.json") }
+
 // publish saves the results of a complete run and regenerates the page.
 func (p page) publish(r *results) error {
-	r.finish()
+	r.updateTotals()
 	if err := r.save(p.resultsPath()); err != nil {
 		return err
 	}
@@ -41,8 +44,8 @@ func (p page) publish(r *results) error {
 
 // rescue saves the results of a run that ended with an error, and leaves the page alone.
 func (p page) rescue(r *results, cause error) error {
-	r.finish()
-	path := filepath.Join("bin", p.name+"-incomplete.json")
+	r.updateTotals()
+	path := p.incompletePath()
 	if err := r.save(path); err != nil {
 		return fmt.Errorf("%w; saving the results so far also failed: %w", cause, err)
 	}
@@ -96,6 +99,7 @@ func (p page) updateReadme(readme string, r *results) (string, error) {
 func (p page) execute(name string, r *results) (string, error) {
 	functions := template.FuncMap{
 		"join":     strings.Join,
+		"inc":      func(n int) int { return n + 1 },
 		"duration": formatDuration,
 		"minutes":  func(d time.Duration) string { return fmt.Sprintf("%.0f minutes", d.Minutes()) },
 		"median":   func(setting, fault string) string { return r.cell(setting, fault).median() },

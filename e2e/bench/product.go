@@ -56,7 +56,7 @@ type setting struct {
 	window time.Duration
 	// listingInterval is how long the product may take to note a connection that it will reset after a failover.
 	listingInterval time.Duration
-	// labs is the number of clusters that share the trials, so that slow products finish in time.
+	// labs is the number of clusters that share the trials of a slow product in a quick run. 0 means one.
 	labs int
 	// hosts is the cluster size. 0 means three.
 	hosts int
@@ -79,29 +79,30 @@ const serviceWindow = 2 * time.Second
 // comparedSettings returns the columns of the comparison. bin is the directory of vipd's programs.
 func comparedSettings(bin string) []setting {
 	return []setting{
-		{id: "vipd", product: vipd{bin: bin}, window: 3 * time.Second, listingInterval: time.Second, labs: 1},
-		{id: "keepalived", product: keepalived{}, window: 6 * time.Second, labs: 1},
-		{id: "ucarp", product: ucarp{}, window: 6 * time.Second, labs: 1},
-		{id: "frr", product: frr{}, window: 10 * time.Second, labs: 1},
+		{id: "vipd", product: vipd{bin: bin}, window: 3 * time.Second, listingInterval: time.Second},
+		{id: "keepalived", product: keepalived{}, window: 6 * time.Second},
+		{id: "ucarp", product: ucarp{}, window: 6 * time.Second},
+		{id: "frr", product: frr{}, window: 10 * time.Second},
 		{id: "pacemaker", product: pacemaker{}, window: 24 * time.Second, listingInterval: 10 * time.Second, labs: 2},
 		{id: "ctdb", product: ctdb{}, window: 45 * time.Second, labs: 3},
 
-		{id: "vipd:fast", product: vipd{bin: bin, profile: "fast"}, window: 2 * time.Second, listingInterval: time.Second, labs: 1},
-		{id: "keepalived:100ms", product: keepalived{advert: 100 * time.Millisecond}, window: 2 * time.Second, labs: 1},
-		{id: "ucarp:tuned", product: ucarp{tuned: true}, window: 6 * time.Second, labs: 1},
-		{id: "frr:100ms", product: frr{advert: 100 * time.Millisecond}, window: 8 * time.Second, labs: 1},
-		{id: "pacemaker:tuned", product: pacemaker{tuned: true}, window: 12 * time.Second, listingInterval: time.Second, labs: 1},
+		{id: "vipd:fast", product: vipd{bin: bin, profile: "fast"}, window: 2 * time.Second, listingInterval: time.Second},
+		{id: "keepalived:100ms", product: keepalived{advert: 100 * time.Millisecond}, window: 2 * time.Second},
+		{id: "ucarp:tuned", product: ucarp{tuned: true}, window: 6 * time.Second},
+		{id: "frr:100ms", product: frr{advert: 100 * time.Millisecond}, window: 8 * time.Second},
+		{id: "pacemaker:tuned", product: pacemaker{tuned: true}, window: 12 * time.Second, listingInterval: time.Second},
 		{id: "ctdb:tuned", product: ctdb{tuned: true}, window: 21 * time.Second, labs: 2},
 
 		{
 			id: "vipd:wan", product: vipd{bin: bin, profile: "wan"}, isSpecial: true,
-			window: 6 * time.Second, listingInterval: time.Second, labs: 1,
+			window: 6 * time.Second, listingInterval: time.Second,
 		},
 		{
 			id: "vipd:vrrp", product: vipd{bin: bin, fallback: true}, isSpecial: true,
-			window: 9 * time.Second, listingInterval: time.Second, labs: 1,
+			window: 9 * time.Second, listingInterval: time.Second,
 		},
-		{id: "keepalived:bfd", product: keepalived{bfd: true}, isSpecial: true, window: 6 * time.Second, labs: 1},
+		{id: "keepalived:400ms", product: keepalived{advert: 400 * time.Millisecond}, isSpecial: true, window: 3 * time.Second},
+		{id: "keepalived:bfd", product: keepalived{bfd: true}, isSpecial: true, window: 6 * time.Second},
 	}
 }
 

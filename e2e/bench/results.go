@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +20,8 @@ type results struct {
 	Command string        `json:"command"`
 	Started time.Time     `json:"started"`
 	Took    time.Duration `json:"took_ns"`
+	// Resumed counts how often the run was interrupted and continued. Took leaves out the time in between.
+	Resumed int `json:"resumed,omitempty"`
 	// Concurrent means that the settings were measured at the same time.
 	Concurrent    bool          `json:"concurrent"`
 	ProbeInterval time.Duration `json:"probe_interval_ns"`
@@ -35,6 +38,7 @@ type results struct {
 	Failed []string `json:"failed,omitempty"`
 
 	cpuAtStart cpuTicks
+	countedTo  time.Time // Took includes the time until then
 }
 
 // newResults describes this machine, the vipd in the directory bin, and the given Debian packages.
@@ -55,12 +59,52 @@ func newResults(ctx context.Context, bin string, packages ...string) (*results, 
 		Versions:     strings.Split(strings.TrimSpace(versions), "\n"),
 		LongestPause: map[string]time.Duration{},
 		cpuAtStart:   readCPUTicks(),
+		countedTo:    time.Now(),
 	}, nil
 }
 
-// finish records the duration and the CPU utilization of the run.
-func (r *results) finish() {
-	r.Took = time.Since(r.Started)
+// resume adopts the measurements of an interrupted run. It returns an error unless that run had the same command, machine and
+// versions. The jobs that failed have no result, so they count as not yet run.
+func (r *results) resume(earlier *results) error {
+	setup := func(r *results) string {
+		return strings.Join(append([]string{r.Command, r.Machine}, r.Versions...), ", ")
+	}
+	if setup(earlier) != setup(r) {
+		return fmt.Errorf("the interrupted run was %q, but this one is %q", setup(earlier), setup(r))
+	}
+	r.Started = earlier.Started
+	r.Took = earlier.Took
+	r.Resumed = earlier.Resumed + 1
+	r.Trials = earlier.Trials
+	r.Idle = earlier.Idle
+	maps.Copy(r.LongestPause, earlier.LongestPause)
+	return nil
+}
+
+// has reports whether a job of a setting has produced its result.
+func (r *results) has(setting string, j job) bool {
+	switch j.id {
+	case idleID:
+		return len(r.idleCosts(setting)) > 0
+	case longestPauseID:
+		_, isMeasured := r.LongestPause[setting]
+		return isMeasured
+	}
+	return len(r.cell(setting, j.id)) > j.round
+}
+
+// failure returns an error that names the failed jobs, or nil if there are none.
+func (r *results) failure() error {
+	if len(r.Failed) > 0 {
+		return fmt.Errorf("no result for %s", strings.Join(r.Failed, ", "))
+	}
+	return nil
+}
+
+// updateTotals records the duration and the CPU utilization of the run so far.
+func (r *results) updateTotals() {
+	r.Took += time.Since(r.countedTo)
+	r.countedTo = time.Now()
 	now := readCPUTicks()
 	idle := float64(now.idle - r.cpuAtStart.idle)
 	total := float64(max(now.total-r.cpuAtStart.total, 1))

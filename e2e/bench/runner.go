@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,8 +22,8 @@ const (
 type job struct {
 	id  string
 	run func(context.Context, *cluster) error
-	// optional jobs are skipped once the time limit has passed.
-	optional bool
+	// round counts the repetitions of a fault, from 0. Only the first round runs once the time limit has passed.
+	round int
 	// needsCheck is set if the product must have a health check.
 	needsCheck bool
 }
@@ -31,13 +32,23 @@ type job struct {
 type batch struct {
 	settings []setting
 	jobs     []job
-	// timeLimit, if positive, is the time after which no optional job starts.
+	// timeLimit, if positive, is the time after which no repetition starts. Slow products then run in several labs.
 	timeLimit time.Duration
+}
+
+// without returns the batch without the jobs for which all its settings have a result.
+func (b batch) without(done *results) batch {
+	b.jobs = slices.DeleteFunc(slices.Clone(b.jobs), func(j job) bool {
+		return !slices.ContainsFunc(b.settings, func(s setting) bool { return !done.has(s.id, j) })
+	})
+	return b
 }
 
 // runner executes batches and collects their results.
 type runner struct {
 	log *log.Logger
+	// checkpoint, if set, is the file to which the results are saved after each job.
+	checkpoint string
 
 	mu      sync.Mutex // guards results while a batch runs
 	results *results
@@ -49,6 +60,18 @@ type worker struct {
 	queue   <-chan job
 	// cluster is nil if the next job has to open one.
 	cluster *cluster
+}
+
+// resume continues from the checkpoint.
+func (r *runner) resume() error {
+	if r.checkpoint == "" {
+		return errors.New("only a serial run of the whole table saves its progress")
+	}
+	earlier, err := loadResults(r.checkpoint)
+	if err != nil {
+		return err
+	}
+	return r.results.resume(earlier)
 }
 
 // run executes a batch. A job that fails is recorded in the results and does not end the batch.
@@ -96,7 +119,11 @@ func newWorkers(b batch) []*worker {
 			queue <- j
 		}
 		close(queue)
-		for range min(max(s.labs, 1), len(b.jobs)) {
+		labs := 1
+		if b.timeLimit > 0 {
+			labs = max(s.labs, 1)
+		}
+		for range min(labs, len(b.jobs)) {
 			workers = append(workers, &worker{setting: s, queue: queue})
 		}
 	}
@@ -106,7 +133,7 @@ func newWorkers(b batch) []*worker {
 // work runs jobs until the worker's queue is empty.
 func (r *runner) work(ctx context.Context, w *worker, expired func() bool) error {
 	for j := range w.queue {
-		if j.optional && expired() {
+		if j.round > 0 && expired() {
 			continue
 		}
 		err := w.open(ctx, r.results.ProbeInterval)
@@ -133,15 +160,22 @@ func (r *runner) record(add func(*results)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	add(r.results)
+	if r.checkpoint == "" {
+		return
+	}
+	r.results.updateTotals()
+	if err := r.results.save(r.checkpoint); err != nil {
+		r.log.Printf("cannot save the results so far: %v", err)
+	}
 }
 
-// trialJobs returns runs rounds of the faults. Only the first round is mandatory.
+// trialJobs returns runs rounds of the faults.
 func (r *runner) trialJobs(faults []fault, runs int) []job {
 	var jobs []job
 	for round := range runs {
 		for _, f := range faults {
 			run := func(ctx context.Context, c *cluster) error { return r.recordTrial(ctx, c, f) }
-			jobs = append(jobs, job{id: f.id, run: run, optional: round > 0, needsCheck: f.killsService})
+			jobs = append(jobs, job{id: f.id, run: run, round: round, needsCheck: f.killsService})
 		}
 	}
 	return jobs
