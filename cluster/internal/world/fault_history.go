@@ -49,13 +49,14 @@ type hostHistory struct {
 	// learned of a move or of its own removal. The groups that it then gives up need a failover.
 	cannotHandOver bool
 
-	isUp       bool
-	downAt     time.Time // the daemon was not running as a member, or received no datagrams
-	lapsedAt   time.Time // lost or late packets, or the former voters, were costing the node its lease
-	lostDataAt time.Time // the disk had lost data, and the node had not rejoined yet
-	stalledAt  time.Time // the node could not follow the Raft log
-	crashedAt  time.Time
-	startedAt  time.Time // the current member started
+	isUp         bool
+	downAt       time.Time // the daemon was not running as a member, or received no datagrams
+	lapsedAt     time.Time // lost or late packets, or the former voters, were costing the node its lease
+	lostDataAt   time.Time // the disk had lost data, and the node had not rejoined yet
+	stalledAt    time.Time // the node could not follow the Raft log
+	crashedAt    time.Time
+	diskFailedAt time.Time // the member could not write, and so had to restart without committing a handover
+	startedAt    time.Time // the current member started
 
 	amnesiaAt      time.Time // the voter lost track of its grants, by a boot, a suspension or a recovery
 	waitsUntil     time.Time // the end of the longest lease that the voter may have granted before that
@@ -216,13 +217,14 @@ func (h *Host) sampleFaults(now time.Time) {
 	isRecovered := status.member != nil && history.clusterID != "" && status.member.Identity.ClusterID != history.clusterID
 	mark(&history.amnesiaAt, isRecovered)
 	hasStarted := status.member != history.member && status.member != nil
-	hadCrashed := history.crashedAt.After(history.startedAt)
+	hadFailed := latest(history.crashedAt, history.diskFailedAt).After(history.startedAt)
+	mark(&history.diskFailedAt, status.diskFailed)
 	mark(&history.startedAt, hasStarted)
 	mark(&history.amnesiaAt, hasStarted && !history.hasSavedGrants)
 	history.hasSavedGrants = history.hasSavedGrants || status.registered
 	// The return of a daemon ends a fault. A clean restart alone costs nothing, but it can prolong a failover that another
 	// fault causes.
-	if hasStarted && (hadCrashed || h.world.isAnotherHostDisturbed(h)) {
+	if hasStarted && (hadFailed || h.world.isAnotherHostDisturbed(h)) {
 		h.world.allowFailover()
 	}
 	history.member = status.member
