@@ -13,8 +13,12 @@ import (
 	"vipd/e2e/harness"
 )
 
-// selectedCellsPath receives the raw results of a run that covers only part of the table.
-const selectedCellsPath = "bin/comparison-cells.json"
+const (
+	// selectedCellsPath receives the raw results of a run that covers only part of the table.
+	selectedCellsPath = "bin/comparison-cells.json"
+	// checkpointPath has the progress of a serial run of the whole table, which takes hours, until every cell is measured.
+	checkpointPath = "bin/comparison-checkpoint.json"
+)
 
 // comparisonOptions holds the flags of `bench compare`.
 type comparisonOptions struct {
@@ -53,12 +57,15 @@ func runComparison(ctx context.Context, args []string, logger *log.Logger) error
 
 	isWholeTable := o.products == "" && o.faults == ""
 	if isWholeTable && !r.results.Concurrent {
-		r.checkpoint = comparisonPage.incompletePath()
+		r.checkpoint = checkpointPath
 	}
 	if o.resume {
-		if err := r.resume(); err != nil {
-			return fmt.Errorf("cannot resume: %w", err)
-		}
+		err = r.resume()
+	} else {
+		err = r.checkNothingToResume()
+	}
+	if err != nil {
+		return err
 	}
 
 	allJobs := append([]job{r.idleJob(), r.longestPauseJob()}, r.trialJobs(comparedFaults, o.runs)...)
@@ -71,12 +78,18 @@ func runComparison(ctx context.Context, args []string, logger *log.Logger) error
 		if b = b.without(r.results); len(b.jobs) == 0 {
 			continue
 		}
-		if err := r.run(ctx, b); err != nil {
+		switch err := r.run(ctx, b); {
+		case err != nil && r.checkpoint != "":
+			return fmt.Errorf("%w; continue with `%s RESUME=1`", err, r.results.Command)
+		case err != nil:
 			return comparisonPage.rescue(r.results, err)
 		}
 	}
 	if isWholeTable {
-		return errors.Join(comparisonPage.publish(r.results), r.results.failure())
+		if err := errors.Join(comparisonPage.publish(r.results), r.results.failure()); err != nil {
+			return err
+		}
+		return r.removeCheckpoint()
 	}
 	r.results.updateTotals()
 	return errors.Join(printCells(r.results, settings), r.results.save(selectedCellsPath))

@@ -26,7 +26,7 @@ func TestSelectByID(t *testing.T) {
 
 // A resumed run measures exactly what the interrupted one lacks, and only on the same setup.
 func TestResume(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "incomplete.json")
+	path := filepath.Join(t.TempDir(), "checkpoint.json")
 	runnerOf := func(version string) *runner {
 		return &runner{checkpoint: path, results: &results{Versions: []string{version}, LongestPause: map[string]time.Duration{}}}
 	}
@@ -37,6 +37,9 @@ func TestResume(t *testing.T) {
 	})
 	if err := runnerOf("vipd 2").resume(); err == nil {
 		t.Error("a run of another version was resumed")
+	}
+	if err := runnerOf("vipd 1").checkNothingToResume(); err == nil {
+		t.Error("a new run may overwrite the checkpoint")
 	}
 
 	r := runnerOf("vipd 1")

@@ -70,7 +70,7 @@ func (r *results) resume(earlier *results) error {
 		return strings.Join(append([]string{r.Command, r.Machine}, r.Versions...), ", ")
 	}
 	if setup(earlier) != setup(r) {
-		return fmt.Errorf("the interrupted run was %q, but this one is %q", setup(earlier), setup(r))
+		return fmt.Errorf("cannot resume: the interrupted run was %q, but this one is %q", setup(earlier), setup(r))
 	}
 	r.Started = earlier.Started
 	r.Took = earlier.Took

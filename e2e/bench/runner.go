@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -39,7 +40,12 @@ type batch struct {
 // without returns the batch without the jobs for which all its settings have a result.
 func (b batch) without(done *results) batch {
 	b.jobs = slices.DeleteFunc(slices.Clone(b.jobs), func(j job) bool {
-		return !slices.ContainsFunc(b.settings, func(s setting) bool { return !done.has(s.id, j) })
+		for _, s := range b.settings {
+			if !done.has(s.id, j) {
+				return false
+			}
+		}
+		return true
 	})
 	return b
 }
@@ -65,13 +71,29 @@ type worker struct {
 // resume continues from the checkpoint.
 func (r *runner) resume() error {
 	if r.checkpoint == "" {
-		return errors.New("only a serial run of the whole table saves its progress")
+		return errors.New("cannot resume: only a serial run of the whole table saves its progress")
 	}
 	earlier, err := loadResults(r.checkpoint)
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot resume: %w", err)
 	}
 	return r.results.resume(earlier)
+}
+
+// checkNothingToResume returns an error if this run would overwrite the checkpoint of an interrupted one.
+func (r *runner) checkNothingToResume() error {
+	if _, err := os.Stat(r.checkpoint); err == nil {
+		return fmt.Errorf("an earlier run was interrupted; continue it with RESUME=1, or delete %s", r.checkpoint)
+	}
+	return nil
+}
+
+// removeCheckpoint removes the checkpoint of a run that is complete.
+func (r *runner) removeCheckpoint() error {
+	if r.checkpoint == "" {
+		return nil
+	}
+	return os.Remove(r.checkpoint)
 }
 
 // run executes a batch. A job that fails is recorded in the results and does not end the batch.
