@@ -8,9 +8,9 @@ import (
 	"vipd/cluster/loop"
 )
 
-// retestTime is how long a prober takes to withdraw a failure that has ended. It probes such an address on every tick,
-// unless it has a backlog of hundreds.
-const retestTime = 2 * loop.Tick
+// retestTime is how long a prober takes to repeat all the probes on which a failure rests, and to report the result. It probes
+// a failing address on every tick, unless it has a backlog of hundreds.
+const retestTime = (ProbeFailureThreshold + 1) * loop.Tick
 
 // probeConditions records for how long this node has been serving each group, and has been connected to each prober.
 //
@@ -22,11 +22,13 @@ type probeConditions struct {
 	connectedSince map[string]promise.Instant // by node that has a lease and exchanges reports with this one
 }
 
-// update records the groups that this node serves now, and the current reports.
-func (c *probeConditions) update(cluster Cluster, holds map[string]uint64, reports map[string]Report) {
+// update records this node's new report, and the current reports of all nodes.
+func (c *probeConditions) update(cluster Cluster, own Report, reports map[string]Report) {
 	now := cluster.Now
 	before := *c
-	if wasStalled := now.Sub(c.updatedAt) > MaxReportAge; wasStalled {
+	wasStalled := now.Sub(c.updatedAt) > MaxReportAge
+	wasFenced := own.NoLease || own.QuorumLostFor != 0 // the groups may be back before any report has missed them
+	if wasStalled || wasFenced {
 		before = probeConditions{}
 	}
 	since := func(known map[string]promise.Instant, name string) promise.Instant {
@@ -37,7 +39,7 @@ func (c *probeConditions) update(cluster Cluster, holds map[string]uint64, repor
 	}
 
 	*c = probeConditions{updatedAt: now, heldSince: map[string]promise.Instant{}, connectedSince: map[string]promise.Instant{}}
-	for group := range holds {
+	for group := range own.Holds {
 		c.heldSince[group] = since(before.heldSince, group)
 	}
 	for node, report := range reports {

@@ -17,6 +17,10 @@ import (
 // probersPerAddress is how many nodes probe an address. If only one of them fails, the fault may be its own.
 const probersPerAddress = 2
 
+// ProbeFailureThreshold is how many probes in a row must fail before the failure is reported. That takes longer than the
+// timeout of the hellos, so the prober knows by then whether the holder is isolated altogether.
+const ProbeFailureThreshold = 3
+
 // ProbeResult says in which way the probes of a virtual IP fail.
 type ProbeResult string
 

@@ -150,7 +150,7 @@ func (r *Reporter) compose(cluster Cluster) Report {
 		report.Unfit = "it cannot read its interfaces: " + err.Error()
 	}
 
-	report.Blackholed = r.blackholed(cluster, report.Holds)
+	report.Blackholed = r.blackholed(cluster, report)
 	fitness := sync.OnceValue(func() placement.NodeHealth { return report.Health(view) })
 	report.Flaps = r.flaps.Update(view, self.Node, fitness, time.Duration(cluster.Now))
 	return report
@@ -209,14 +209,14 @@ func masterOf(links map[string]vip.Interface, port vip.Interface) string {
 	return ""
 }
 
-// blackholed returns the groups that are or were unreachable on this node. holds has those that it serves.
-func (r *Reporter) blackholed(cluster Cluster, holds map[string]uint64) map[string]Blackhole {
+// blackholed returns the groups that are or were unreachable on this node. own is the report that is being composed.
+func (r *Reporter) blackholed(cluster Cluster, own Report) map[string]Blackhole {
 	view := cluster.State
 	self := cluster.Self
 	now := cluster.Now
 	reports := cluster.Current()
 	r.probeGaps.update(view, self, reports, now)
-	r.conditions.update(cluster, holds, reports)
+	r.conditions.update(cluster, own, reports)
 	entries := r.blackholes.update(view, self, r.conditions.withoutStaleFailures(cluster, reports), now)
 	for name, entry := range entries {
 		if entry.For > 0 {

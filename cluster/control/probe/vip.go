@@ -29,10 +29,6 @@ const (
 	requestsPerProbe = 3
 	replyTimeout     = 100 * time.Millisecond
 
-	// vipFailureThreshold is how many probes in a row must fail before the failure is reported. That takes longer than
-	// helloTimeout, so the prober knows by then whether the holder is isolated altogether.
-	vipFailureThreshold = 3
-
 	maxProbesPerTick    = 64
 	maxReportedFailures = 64
 )
@@ -243,7 +239,7 @@ func (s *probeState) fail(now time.Time, result health.ProbeResult) {
 	}
 	s.failure.Result = result
 	s.failure.By = ""
-	if s.streak >= vipFailureThreshold {
+	if s.streak >= health.ProbeFailureThreshold {
 		s.due = now // go to the back of the queue, or maxProbesPerTick such addresses would starve the others
 	}
 }
@@ -343,7 +339,8 @@ func (p *VIP) ping(ctx context.Context, iface string, ip netip.Addr) error {
 func (p *VIP) publish(now time.Time) {
 	failures := map[netip.Addr]health.ProbeFailure{}
 	for _, ip := range slices.SortedFunc(maps.Keys(p.targets), netip.Addr.Compare) {
-		if target := p.targets[ip]; target.streak >= vipFailureThreshold && len(failures) < maxReportedFailures {
+		target := p.targets[ip]
+		if target.streak >= health.ProbeFailureThreshold && len(failures) < maxReportedFailures {
 			if target.failure.DetectionTime == 0 {
 				target.failure.DetectionTime = now.Sub(target.lastReply)
 			}

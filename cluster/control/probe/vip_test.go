@@ -107,7 +107,7 @@ func TestPingsThatStopAreReported(t *testing.T) {
 	kernel := &clientsNetwork{hosts: map[string]net.HardwareAddr{web: {2, 0, 0, 0, 0, 1}}, pings: web + " "}
 	p, view := proberOf(t, kernel, clustertest.Group("web", web+"/24"))
 	now := clustertest.At
-	for range 1 + vipFailureThreshold {
+	for range 1 + health.ProbeFailureThreshold {
 		p.step(t.Context(), now, p.opts.Health.Cluster().Assuming(view, nil))
 		kernel.pings = ""
 		now = now.Add(vipInterval)
@@ -150,7 +150,7 @@ func TestManyFailingAddressesAreAllProbed(t *testing.T) {
 		addresses = append(addresses, fmt.Sprintf("10.0.1.%d/16", i))
 	}
 	p, view := proberOf(t, clientsNetwork{}, clustertest.Group("web", addresses...))
-	for tick := range 4 * 3 * vipFailureThreshold {
+	for tick := range 4 * 3 * health.ProbeFailureThreshold {
 		p.step(t.Context(), clustertest.At.Add(time.Duration(tick)*loop.Tick), p.opts.Health.Cluster().Assuming(view, nil))
 	}
 	for i := range maxReportedFailures {
@@ -163,7 +163,7 @@ func TestManyFailingAddressesAreAllProbed(t *testing.T) {
 // When a whole network fails, the holder's hellos count as received for a while. No failure may be reported before
 // then, because it would count against the holder.
 func TestFailuresAreReportedAfterHellosTimeOut(t *testing.T) {
-	if detection := (vipFailureThreshold - 1) * loop.Tick; detection <= helloTimeout+helloInterval {
+	if detection := (health.ProbeFailureThreshold - 1) * loop.Tick; detection <= helloTimeout+helloInterval {
 		t.Errorf("a failure is reported after %v, before the hellos time out", detection)
 	}
 }

@@ -193,3 +193,21 @@ func TestPortFailsWhileALinkIsCut(t *testing.T) {
 		})
 	}
 }
+
+// The probes of a stalled holder fail because its fence has closed, which says nothing about its network. A partition before
+// the stall closes the fence early, so that the failure is reported while the holder's last report is still current.
+func TestStallIsNotABlackhole(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		enableProbes(w)
+		for stall := 2500 * time.Millisecond; stall < 3500*time.Millisecond; stall += 30 * time.Millisecond {
+			holder := w.Holder("g1")
+			repair := w.Isolate(holder)
+			w.Sleep(400 * time.Millisecond)
+			resume := halt(w, holder)
+			repair()
+			w.Sleep(stall)
+			resume()
+			w.Sleep(8 * time.Second)
+		}
+	})
+}
