@@ -70,9 +70,10 @@ func (w *World) isIndispensableAndRolledBack(h *Host) bool {
 	return h.lostData && len(voters) <= 2 && slices.Contains(voters, h.Name)
 }
 
-// newestLogWithoutLostEntries returns the host with the newest log, if no voter has the entries that rolledBack once had. A
-// learner may have them, but cannot be elected. It returns nil otherwise, and while some daemon is not running.
-func (w *World) newestLogWithoutLostEntries(rolledBack *Host) *Host {
+// newestLogIfNoElection returns the host with the newest log, if rolledBack can vote for no candidate: either no voter has
+// the entries that it once had, or it takes itself for the only voter. A learner may have those entries, but cannot be
+// elected. It returns nil otherwise, and while some daemon is not running.
+func (w *World) newestLogIfNoElection(rolledBack *Host) *Host {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	newest := w.hosts[0]
@@ -82,7 +83,8 @@ func (w *World) newestLogWithoutLostEntries(rolledBack *Host) *Host {
 	for _, h := range w.hosts {
 		status := h.memberStatus()
 		hasLostEntries := !rolledBack.faults.longestLog.IsNewer(status.logEnd)
-		if status.member == nil || (hasLostEntries && w.history.view.Votes(h.Name)) {
+		mayBeElected := hasLostEntries && w.history.view.Votes(h.Name) && !rolledBack.memberStatus().isOnlyVoter
+		if status.member == nil || mayBeElected {
 			return nil
 		}
 		isWitness := !slices.Contains(w.fullNodes(), h) // A host that recovers fetches the witness's log if that is newer.

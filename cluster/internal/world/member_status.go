@@ -21,6 +21,7 @@ type memberStatus struct {
 	leadsSince   time.Time // zero unless the node is the leader
 	logEnd       consensus.LogPosition
 	mayGrant     bool
+	isOnlyVoter  bool // according to its own log
 	diskFailed   bool
 	diverged     bool
 	silent       bool          // a drill drops the node's renewals and reports
@@ -78,6 +79,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		newestConfig: m.Raft.NewestConfig(),
 		registered:   previous.registered || m.Self.IsRegisteredIn(view),
 		mayGrant:     m.Raft.MayPromise(),
+		isOnlyVoter:  m.Raft.IsOnlyVoter(),
 		diskFailed:   m.Raft.DiskErr() != nil,
 		diverged:     m.Raft.Diverged() != nil,
 		silent:       m.Control.Drills.IsSilent(),

@@ -214,8 +214,8 @@ func (o *operator) finish() {
 	w.outlastLeases()
 }
 
-// recoverFromLostEntries runs `vipctl recover` in the one case in which a single rollback needs it: one of at most two voters
-// has lost entries that no other voter has, and there is no leader. See storage/README.md.
+// recoverFromLostEntries runs `vipctl recover` in the cases in which a single rollback needs it: one of at most two voters has
+// lost entries that no other voter has, or the entry that added the other voter. See storage/README.md.
 func (o *operator) recoverFromLostEntries() {
 	w := o.world
 	for _, h := range w.hosts {
@@ -223,20 +223,20 @@ func (o *operator) recoverFromLostEntries() {
 			continue
 		}
 		var newest *Host
-		w.Within(settleTimeout, "there is a leader, or "+h.Name+" waits for entries that no voter has", func() bool {
+		w.Within(settleTimeout, "there is a leader, or "+h.Name+" can vote for no candidate", func() bool {
 			if w.Leader() != nil {
 				return true
 			}
 			if warns(h, condition.NoQuorum, "rolled back") {
-				newest = w.newestLogWithoutLostEntries(h)
+				newest = w.newestLogIfNoElection(h)
 			}
 			return newest != nil
 		})
 		if newest == nil {
 			continue
 		}
-		w.Within(settleTimeout, newest.Name+" notices that its disk works", func() bool {
-			return !warns(newest, condition.DiskFailed, "The disk of "+newest.Name)
+		w.Within(settleTimeout, newest.Name+" notices that its disk works, and that it has no quorum", func() bool {
+			return !warns(newest, condition.DiskFailed, "The disk of "+newest.Name) && warns(newest, condition.NoQuorum, "")
 		})
 		mustCall(newest, api.RecoverRequest{Yes: true, DownFor: time.Minute})
 		o.hasRemovedANode.Store(true)
