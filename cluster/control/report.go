@@ -17,8 +17,10 @@ func (c *Control) composeReport() health.Report {
 
 	// The lease.
 	report.NoLease = !c.core.Lease.HasLease()
-	if loss := c.core.Lease.Status().LastLoss; loss.EndedWithin(c.options.Clock.Now(), quorumLossReportedFor) {
-		report.QuorumLostFor = loss.Duration()
+	lease := c.core.Lease.Status()
+	report.StartupWait = !lease.PastStartupWait
+	if lease.LastLoss.EndedWithin(c.options.Clock.Now(), quorumLossReportedFor) {
+		report.QuorumLostFor = lease.LastLoss.Duration()
 	}
 
 	// Virtual routers, addresses and hooks.

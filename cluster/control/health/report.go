@@ -21,6 +21,8 @@ type Report struct {
 	Applied uint64 `json:"applied"`
 	// Paused is set if moves are paused in the node's state.
 	Paused bool `json:"paused,omitempty"`
+	// StartupWait is set while the node would grant no address as a voter. Only the node knows how long that lasts.
+	StartupWait bool `json:"startup_wait,omitempty"`
 
 	// What the node serves.
 

@@ -61,6 +61,7 @@ func (r Report) withoutProgress() Report {
 	r.ServiceFailures = nil
 	r.NeighborTests = nil
 	r.Paused = false
+	r.StartupWait = false
 	for name, status := range r.Checks {
 		status.Text = ""
 		r.Checks[name] = status

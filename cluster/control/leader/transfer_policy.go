@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
+	"vipd/cluster/control/voters"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
@@ -36,10 +37,12 @@ func (p *transferPolicy) next(
 ) (target string, delay time.Duration) {
 	maps.DeleteFunc(p.offeredAt, func(_ string, at promise.Instant) bool { return now.Sub(at) > transferBackoff })
 	var candidates, witnesses []string
-	for _, voter := range view.Voters.Names {
+	for _, voter := range voters.Staying(view) { // any other voter would hand leadership back in order to stop voting
 		if _, offered := p.offeredAt[voter]; !offered {
 			candidates = append(candidates, voter)
 		}
+	}
+	for _, voter := range view.Voters.Names {
 		if view.Nodes[voter].IsWitness() {
 			witnesses = append(witnesses, voter)
 		}

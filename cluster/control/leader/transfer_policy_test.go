@@ -137,6 +137,24 @@ func TestTransferWithAWitness(t *testing.T) {
 	}
 }
 
+// A witness keeps the leadership that a host has given up in order to stop voting.
+func TestNoTransferToAVoterThatIsAboutToGo(t *testing.T) {
+	for name, change := range map[string]func(*state.Node){
+		"leaving": func(n *state.Node) { n.Leaving = true },
+		"learner": func(n *state.Node) { n.Wanted = state.Learner },
+	} {
+		view := clustertest.ClusterOf(t, "a", "b", "w")
+		view.Nodes["w"].Wanted = state.Witness
+		change(view.Nodes["a"])
+		udp := links{"a": nil, "w": nil}
+		policy := &transferPolicy{self: "w"}
+		now := promise.Instant(1 << 40)
+		policy.next(now, view, udp, nil)
+		to, _ := policy.next(now.Add(witnessTransferDelay), view, udp, nil)
+		clustertest.Diff(t, "target if a is "+name, "", to)
+	}
+}
+
 // A leader that accepts no TCP connections transfers leadership.
 func TestTransferBehindAFirewall(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")

@@ -25,7 +25,7 @@ type Member struct {
 	IsLeader bool
 	Leaving  bool // being removed from the cluster
 	Live     bool // its daemon is running
-	Ready    bool // live, caught up, and reachable from the leader
+	Ready    bool // live, caught up, past its startup wait, and reachable from the leader
 	Dead     bool // down for long enough to be replaced
 }
 
@@ -91,9 +91,10 @@ func safeWithout(members []Member, name string) bool {
 // voter is demoted, so that committed entries are never stored on fewer disks than required.
 func NextChange(members []Member, limit int) Change {
 	members, eligible := normalize(members)
+	hasVoterToLead := slices.ContainsFunc(members, func(m Member) bool { return m.IsVoter && m.MayLead() })
 	voters := 0
 	for _, m := range members {
-		if m.IsVoter && m.Role == state.Learner && safeWithout(members, m.Name) {
+		if m.IsVoter && m.Role == state.Learner && hasVoterToLead && safeWithout(members, m.Name) {
 			return demote(m, "its role is learner")
 		}
 		if m.IsVoter && !m.Leaving {
@@ -105,7 +106,7 @@ func NextChange(members []Member, limit int) Change {
 	switch {
 	case found && learner.mustVote():
 		return Change{Promote: learner.Name, Reason: "its role requires a vote"}
-	case found && voters < wanted:
+	case found && (voters < wanted || !hasVoterToLead):
 		return Change{Promote: learner.Name, Reason: "too few voters"}
 	case found && voters == wanted && slices.ContainsFunc(members, Member.isReplaceable):
 		return Change{Promote: learner.Name, Reason: "replacing a dead voter"}
@@ -200,6 +201,18 @@ func MembersOf(view *state.State) []Member {
 		})
 	}
 	return members
+}
+
+// Staying returns the voters of a state that are neither leaving nor waiting to become learners, sorted.
+func Staying(view *state.State) []string {
+	members, _ := normalize(MembersOf(view))
+	var names []string
+	for _, m := range members {
+		if m.IsVoter && m.mayVote() {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 // WantedIn returns how many members will vote once all have caught up.

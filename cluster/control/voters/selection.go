@@ -50,13 +50,6 @@ type Selection struct {
 	wake chan struct{}
 
 	absentSince map[string]promise.Instant // when this leader first saw each member not running
-	voters      map[string]voterProcess
-}
-
-// voterProcess is the daemon of a voter, and when this leader first saw it.
-type voterProcess struct {
-	incarnation string
-	seenAt      promise.Instant
 }
 
 // NewSelection returns a Selection. It starts nothing.
@@ -83,7 +76,6 @@ func (s *Selection) step(ctx context.Context) time.Duration {
 		return loop.UntilTick()
 	}
 	s.observeMembers(view, cluster.Now)
-	s.observeVoters(cluster)
 	if s.Raft.NewestConfig() != view.Voters.Index {
 		return selectionRetry // the previous change is not committed yet
 	}
@@ -111,33 +103,23 @@ func (s *Selection) observeMembers(view *state.State, now promise.Instant) {
 	}
 }
 
-// observeVoters records since when the daemon of each live voter has been running. A daemon reports before it registers.
-func (s *Selection) observeVoters(cluster health.Cluster) {
-	previous := s.voters
-	s.voters = map[string]voterProcess{}
+// mayChangeVoters reports whether a change of the voters is safe now, and would not interrupt a holder. The first response
+// of a voter in its startup wait would make a holder drop what the former voters had granted.
+func (s *Selection) mayChangeVoters(cluster health.Cluster) bool {
 	for _, name := range cluster.State.Voters.Names {
 		node := cluster.State.Nodes[name]
-		if !node.Live() {
-			continue
-		}
-		process := previous[name]
-		isRestarting := cluster.IsCurrent(name) && cluster.Report(name).Incarnation != node.Incarnation
-		if isRestarting || process.incarnation != node.Incarnation {
-			process = voterProcess{incarnation: node.Incarnation, seenAt: cluster.Now}
-		}
-		s.voters[name] = process
-	}
-}
-
-// mayChangeVoters reports whether a change of the voters is safe now, and would not interrupt a holder. A voter that has
-// just started may not be granting yet, and its first response makes a holder drop what the former voters had granted.
-func (s *Selection) mayChangeVoters(cluster health.Cluster) bool {
-	for _, process := range s.voters {
-		if cluster.Now.Sub(process.seenAt) < cluster.State.Profile.Lease {
+		isNeeded := node.Live() && !node.Leaving && s.Raft.Reaches(name)
+		if isNeeded && !isPastStartupWait(cluster, name) {
 			return false
 		}
 	}
 	return s.Configuration.MayChangeVoters()
+}
+
+// isPastStartupWait reports whether the registered daemon of a live member has reported the end of its startup wait.
+func isPastStartupWait(cluster health.Cluster, name string) bool {
+	report := cluster.Report(name)
+	return report.Incarnation == cluster.State.Nodes[name].Incarnation && !report.StartupWait
 }
 
 // nextChange returns the configuration change that is due, or nil and the delay until the next check.
@@ -224,7 +206,8 @@ func (s *Selection) members(cluster health.Cluster, servers map[string]state.Rol
 			// A node that is being replaced is not registered as running, but it follows the log until its removal.
 			m.Live = m.Live || (node.Leaving && report.Applied >= view.Index)
 		}
-		m.Ready = m.Live && report.Applied >= view.Voters.Index && s.Raft.Reaches(name)
+		isCaughtUp := report.Applied >= view.Voters.Index
+		m.Ready = node.Live() && isCaughtUp && isPastStartupWait(cluster, name) && s.Raft.Reaches(name)
 		since, absent := s.absentSince[name]
 		m.Dead = absent && cluster.Now.Sub(since) >= view.Voting.ReplaceDelay()
 		members = append(members, m)

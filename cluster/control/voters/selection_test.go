@@ -24,6 +24,7 @@ func TestSelection(t *testing.T) {
 		learners string
 		delayed  bool   // the delay between changes is not over
 		lags     string // a node that has not caught up
+		waits    string // a node in its startup wait
 		dead     string // a node that is not running
 		want     string // the log message, or "" if nothing happens
 		changes  bool
@@ -40,6 +41,8 @@ func TestSelection(t *testing.T) {
 		},
 		{name: "no promotion during the delay", members: "ab", voters: "a", learners: "b", delayed: true},
 		{name: "a lagging learner is not promoted", members: "ab", voters: "a", learners: "b", lags: "b"},
+		{name: "a learner is not promoted during its startup wait", members: "ab", voters: "a", learners: "b", waits: "b"},
+		{name: "no promotion during the startup wait of a voter", members: "abc", voters: "ab", learners: "c", waits: "b"},
 		{name: "a stopped learner is not promoted", members: "ab", voters: "a", learners: "b", dead: "b"},
 		{
 			name: "the learner that has caught up is promoted", members: "abc", voters: "a", learners: "bc", lags: "b",
@@ -87,7 +90,7 @@ func TestSelection(t *testing.T) {
 				if name == c.lags {
 					applied--
 				}
-				parttest.Deliver(t, s.Health, name, health.Report{Applied: applied})
+				parttest.Deliver(t, s.Health, name, health.Report{Applied: applied, StartupWait: name == c.waits})
 			}
 			s.Configuration = fakeConfiguration{isDelayed: c.delayed}
 			roles := map[string]state.Role{}

@@ -156,6 +156,8 @@ type Status struct {
 	Settled bool
 	// AwaitsGrants is true while a voter has more grants for this node than its last response had room for.
 	AwaitsGrants bool
+	// PastStartupWait is true while this node's voter may grant addresses, as far as its startup wait is concerned.
+	PastStartupWait bool
 	// WasRegistered is true once the log has named this process as the node's daemon.
 	WasRegistered bool
 	// Replaced is true once the cluster has registered another process under this node's name.
@@ -371,6 +373,7 @@ func (m *Manager) step(input func()) {
 	}
 	m.refreshFence()
 	m.armTimer()
+	m.publishStartupWait()
 }
 
 // resume abandons all leases and grants after the machine was suspended. The clock measures a suspension only to the
@@ -654,6 +657,18 @@ func (m *Manager) startVoter(view *state.State) {
 	m.voter = promise.NewVoter(m.options.Self.Node, m.amnesiaAt, rand.Uint64()>>1, timingOf(view), maxLease)
 }
 
+// publishStartupWait updates the status when the voter begins or ends its startup wait.
+func (m *Manager) publishStartupWait() {
+	isPast := m.voter != nil && !m.voter.InStartupWait()
+	m.mu.Lock()
+	hasChanged := m.status.PastStartupWait != isPast
+	m.status.PastStartupWait = isPast
+	m.mu.Unlock()
+	if hasChanged {
+		m.changed.Notify()
+	}
+}
+
 // admit records the arrival of a renewal and reports whether the voter may handle it.
 func (m *Manager) admit(message promise.RenewMessage) bool {
 	view := m.options.Replica.View()
@@ -850,7 +865,8 @@ func (m *Manager) Status() Status {
 	return status
 }
 
-// Changes returns a topic that is notified when this node acquires or loses its lease.
+// Changes returns a topic that is notified when this node acquires or loses its lease, and when its startup wait begins or
+// ends.
 func (m *Manager) Changes() *loop.Topic { return &m.changed }
 
 // HasLease reports whether a quorum of the voters has acknowledged a renewal that is still valid.

@@ -266,3 +266,40 @@ func TestHostJoinsWhileAWitnessLeads(t *testing.T) {
 		w.joinWith(a, w.token(b))
 	})
 }
+
+// A new host waits out the longest lease in use before it grants any. The holder would lose its quorum if that host were
+// promoted during the wait, which outlasts the restart-hold that has caused it.
+func TestJoinAtTheEndOfRestartHold(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		holder := w.awaitLeader()
+		other := w.Hosts(holder)[0]
+		w.Move("g1", holder)
+		mustCall(other, api.LeaveRequest{})
+		restartHold(w, holder, 5*time.Second)
+		w.Sleep(4 * time.Second)
+		token := w.token(holder)
+		w.inBackground(func() { w.joinWith(other, token) })
+		w.stays("g1", holder, 10*time.Second)
+		if role := nodeStatus(holder, other).Role; role != "voter" {
+			w.Fail("%s is a %s", other.Name, role)
+		}
+	})
+}
+
+// A host with the role learner votes while no other host does. When another one joins, it hands over its vote, and the
+// witness is not the only voter in between.
+func TestLastLearnerIsDemotedAfterAJoin(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
+		mustCall(b, api.RoleRequest{Node: b.Name, Role: "learner"})
+		mustCall(b, api.RemoveRequest{Node: a.Name, Force: true})
+		w.Within(settleTimeout, "b leads", func() bool { return w.Leader() == b })
+		a.Wipe()
+		a.Start()
+		w.joinWith(a, w.token(b))
+		w.Within(settleTimeout, "b is a learner", func() bool { return nodeStatus(witness, b).Role == "learner" })
+		if role := nodeStatus(witness, a).Role; role != "voter" {
+			w.Fail("a is a %s", role)
+		}
+	})
+}
