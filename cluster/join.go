@@ -283,7 +283,8 @@ func (n *Node) awaitMembership(
 	}
 	progress("waiting until this node has caught up and votes")
 	if err := m.WaitFor(ctx, func(s *state.State) bool { return hasFinalRole(s, m.Self.Node) }); err != nil {
-		return api.MemberResult{}, fmt.Errorf("this node is a member, but does not vote yet: %w", err)
+		return api.MemberResult{}, fmt.Errorf("this node is a member, but does not vote yet; it is promoted once it has "+
+			"caught up and its startup wait is over, which a restart-hold prolongs: %w", err)
 	}
 	view := m.View()
 	return api.MemberResult{
@@ -320,6 +321,5 @@ func awaitFirstLease(ctx context.Context, m *wiring.Member, already bool) error 
 func hasFinalRole(s *state.State, name string) bool {
 	node := s.Nodes[name]
 	staysLearner := node != nil && node.Wanted == state.Learner
-	enoughVoters := len(s.Voters.Names) >= voters.WantedIn(s)
-	return s.RoleOf(name) != state.Learner || staysLearner || enoughVoters
+	return s.RoleOf(name) != state.Learner || staysLearner || voters.HasEnoughIn(s)
 }

@@ -155,6 +155,20 @@ func TestNoTransferToAVoterThatIsAboutToGo(t *testing.T) {
 	}
 }
 
+// A host with the role learner leads while the other host is down, because it cannot be demoted then.
+func TestTransferToAVoterThatCannotBeDemoted(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b", "w")
+	view.Nodes["w"].Wanted = state.Witness
+	view.Nodes["a"].Wanted = state.Learner
+	view.Nodes["b"].Incarnation = ""
+	udp := links{"a": nil, "w": nil}
+	policy := &transferPolicy{self: "w"}
+	now := promise.Instant(1 << 40)
+	policy.next(now, view, udp, nil)
+	to, _ := policy.next(now.Add(witnessTransferDelay), view, udp, nil)
+	clustertest.Diff(t, "target", "a", to)
+}
+
 // A leader that accepts no TCP connections transfers leadership.
 func TestTransferBehindAFirewall(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")

@@ -87,14 +87,23 @@ func safeWithout(members []Member, name string) bool {
 	return membership.HasQuorumWithout(live, name)
 }
 
+// hasVoterToLead reports whether some voter may lead and keep its vote.
+func hasVoterToLead(members []Member) bool {
+	return slices.ContainsFunc(members, func(m Member) bool { return m.IsVoter && m.MayLead() })
+}
+
+// isDueToBecomeLearner reports whether a voter has the role learner, and the other voters can do without it.
+func isDueToBecomeLearner(members []Member, m Member) bool {
+	return m.IsVoter && m.Role == state.Learner && hasVoterToLead(members) && safeWithout(members, m.Name)
+}
+
 // NextChange returns the next step towards the desired set of voters. A replacement is promoted before the old
 // voter is demoted, so that committed entries are never stored on fewer disks than required.
 func NextChange(members []Member, limit int) Change {
 	members, eligible := normalize(members)
-	hasVoterToLead := slices.ContainsFunc(members, func(m Member) bool { return m.IsVoter && m.MayLead() })
 	voters := 0
 	for _, m := range members {
-		if m.IsVoter && m.Role == state.Learner && hasVoterToLead && safeWithout(members, m.Name) {
+		if isDueToBecomeLearner(members, m) {
 			return demote(m, "its role is learner")
 		}
 		if m.IsVoter && !m.Leaving {
@@ -106,7 +115,7 @@ func NextChange(members []Member, limit int) Change {
 	switch {
 	case found && learner.mustVote():
 		return Change{Promote: learner.Name, Reason: "its role requires a vote"}
-	case found && (voters < wanted || !hasVoterToLead):
+	case found && (voters < wanted || !hasVoterToLead(members)):
 		return Change{Promote: learner.Name, Reason: "too few voters"}
 	case found && voters == wanted && slices.ContainsFunc(members, Member.isReplaceable):
 		return Change{Promote: learner.Name, Reason: "replacing a dead voter"}
@@ -203,16 +212,23 @@ func MembersOf(view *state.State) []Member {
 	return members
 }
 
-// Staying returns the voters of a state that are neither leaving nor waiting to become learners, sorted.
+// Staying returns the voters of a state that are not about to be removed, or demoted because of their role, sorted.
 func Staying(view *state.State) []string {
 	members, _ := normalize(MembersOf(view))
 	var names []string
 	for _, m := range members {
-		if m.IsVoter && m.mayVote() {
+		isDueToLeave := m.Leaving && safeWithout(members, m.Name)
+		if m.IsVoter && !isDueToLeave && !isDueToBecomeLearner(members, m) {
 			names = append(names, m.Name)
 		}
 	}
 	return names
+}
+
+// HasEnoughIn reports whether a state has as many voters as are wanted, including one that may lead.
+func HasEnoughIn(view *state.State) bool {
+	members, _ := normalize(MembersOf(view))
+	return len(view.Voters.Names) >= WantedIn(view) && hasVoterToLead(members)
 }
 
 // WantedIn returns how many members will vote once all have caught up.

@@ -105,11 +105,14 @@ func (s *Selection) observeMembers(view *state.State, now promise.Instant) {
 
 // mayChangeVoters reports whether a change of the voters is safe now, and would not interrupt a holder. The first response
 // of a voter in its startup wait would make a holder drop what the former voters had granted.
+//
+// The leader does not wait for a voter that is leaving or whose reports do not arrive, since the change may be what gets rid
+// of that voter.
 func (s *Selection) mayChangeVoters(cluster health.Cluster) bool {
 	for _, name := range cluster.State.Voters.Names {
 		node := cluster.State.Nodes[name]
-		isNeeded := node.Live() && !node.Leaving && s.Raft.Reaches(name)
-		if isNeeded && !isPastStartupWait(cluster, name) {
+		isAwaited := node.Live() && !node.Leaving && cluster.IsCurrent(name)
+		if isAwaited && !isPastStartupWait(cluster, name) {
 			return false
 		}
 	}

@@ -222,6 +222,22 @@ func TestHistoryIncludesFailoverIntoBlackhole(t *testing.T) {
 	})
 }
 
+// A new holder waits for more probes before it believes that its group is unreachable. That wait counts as downtime.
+func TestHistoryIncludesMoveIntoBlackhole(t *testing.T) {
+	for _, setup := range []Setup{pairWithWitness, {Hosts: 3, Groups: 1}} {
+		Play(t, setup, func(w *World) {
+			filtered, other := w.Host("a"), w.Host("b")
+			enableProbes(w)
+			w.Move("g1", other)
+			w.FilterVIPs(filtered)
+			w.Move("g1", filtered)
+			began := time.Now()
+			next := w.awaitTakeover("g1", filtered, 10*time.Second)
+			w.expectDowntime(next, time.Since(began))
+		})
+	}
+}
+
 // A firewall that drops all input of the preferred host lets its renewals and reports out, so the leader does not
 // declare it failed. It has no lease, though, and must not be given the group again and again.
 func TestHolderThatReceivesNothingFailsOverOnce(t *testing.T) {

@@ -297,9 +297,9 @@ func TestLastLearnerIsDemotedAfterAJoin(t *testing.T) {
 		a.Wipe()
 		a.Start()
 		w.joinWith(a, w.token(b))
-		w.Within(settleTimeout, "b is a learner", func() bool { return nodeStatus(witness, b).Role == "learner" })
-		if role := nodeStatus(witness, a).Role; role != "voter" {
-			w.Fail("a is a %s", role)
+		if role := nodeStatus(a, a).Role; role != "voter" {
+			w.Fail("a has joined as a %s", role)
 		}
+		w.Within(settleTimeout, "b is a learner", func() bool { return nodeStatus(witness, b).Role == "learner" })
 	})
 }
