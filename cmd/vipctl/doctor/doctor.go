@@ -81,6 +81,7 @@ func Examine(ctx context.Context, h Host) []Finding {
 		h.checkClock,
 		h.checkScriptDirs,
 		h.checkDisk,
+		h.checkListen,
 		h.checkPorts,
 		h.checkPeers,
 		h.checkFirewall,
@@ -93,7 +94,7 @@ func Examine(ctx context.Context, h Host) []Finding {
 	}
 	if h.File.Witness {
 		checks = []func(context.Context) []Finding{
-			h.checkNode, h.checkClock, h.checkDisk, h.checkPorts, h.checkPeers, h.checkFirewall,
+			h.checkNode, h.checkClock, h.checkDisk, h.checkListen, h.checkPorts, h.checkPeers, h.checkFirewall,
 		}
 	}
 	var found []Finding

@@ -3,11 +3,13 @@ package doctor
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"syscall"
 
 	"vipd/cluster/condition"
 	"vipd/cluster/platform"
+	"vipd/vip"
 )
 
 // checkPorts reports the ports that the daemon would be unable to bind when it becomes a member or starts.
@@ -22,6 +24,22 @@ func (h Host) checkPorts(context.Context) (found []Finding) {
 		}
 	}
 	return found
+}
+
+// checkListen reports a listen address that the host does not have. A daemon that runs reports that itself.
+func (h Host) checkListen(context.Context) []Finding {
+	if !h.File.Listen.IsValid() || h.Status != nil {
+		return nil
+	}
+	if has, err := vip.HasAddress(h.File.Listen); has || err != nil {
+		return nil
+	}
+	return []Finding{{
+		Severity: Problem,
+		About:    "node file",
+		Text:     fmt.Sprintf("no interface has the address %s (listen), so vipd would wait for it", h.File.Listen),
+		Remedy:   "bring up the interface that has it, or set `listen` in the node file to an address of this host",
+	}}
 }
 
 // mayHaveBoundPorts reports whether the daemon itself may be what uses the ports.
