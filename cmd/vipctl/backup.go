@@ -124,10 +124,8 @@ FILE is -, it reads standard input. The change is atomic. restore checks the fil
 one that is damaged, incomplete, or from a newer version. --dry-run prints what would change.
 
 The cluster may be the original one or a new one, created with vipctl init. restore does not
-change its members or undo a drain, and groups that already exist stay on their nodes. New fencing
-tokens are higher than those of both the backup and the cluster.
-
-All nodes must run a version of vipd that supports restore.`,
+change its members or undo a drain, and groups that already exist stay on their nodes. The
+generations that scripts receive from then on are higher than those of both the backup and the cluster.`,
 		Example: `  vipctl restore vipd.backup --dry-run
   vipctl restore vipd.backup
   age -d vipd.backup.age | vipctl restore -`,

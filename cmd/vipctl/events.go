@@ -60,14 +60,10 @@ of the failover. In JSON, the cause is in the field "why", with durations in nan
 --follow prints new events until you press Ctrl-C, even across a restart of vipd. With -o json it
 prints one event per line. The field "seq" increases with each event, though not always by one, and
 is the same on all nodes. To resume, pass the last seq that you saw to --after. The field "missed"
-then says whether events were discarded in between.
-
-Programs can also use the socket directly: POST /v1/events with {"follow": true, "after": SEQ}. Each
-line of the response is {"event": {...}}, with "missed": true if earlier events were discarded.`,
+then says whether events were discarded in between.`,
 		Example: `  vipctl events --since 10m
   vipctl events --group web --last 5
-  vipctl events --follow -o json | jq -c 'select(.kind == "holder")'
-  curl -sN --unix-socket /run/vipd/vipd.sock -d '{"follow":true}' http://vipd/v1/events`,
+  vipctl events --follow -o json | jq -c 'select(.kind == "holder")'`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			r.Since, err = parseSince(since, time.Now())
 			if err != nil {

@@ -69,8 +69,8 @@ To create a cluster:
 
 Results are printed to standard output; progress messages and errors to standard error.
 
-Exit codes: 0 done; 1 refused, failed, or timed out; 2 wrong usage; 3 vipd is not responding. status
-has its own exit codes, which describe the health of the cluster.`,
+Exit codes: 0 done; 1 refused, failed, or timed out; 2 wrong usage; 3 vipd is not responding;
+4 apply --exit-code found changes. status has its own exit codes, which describe the cluster's health.`,
 		Version:       version,
 		SilenceUsage:  true,
 		SilenceErrors: true,

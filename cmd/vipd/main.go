@@ -93,7 +93,7 @@ func newCommand(stdout, stderr io.Writer) *cobra.Command {
 		Use:   "vipd",
 		Short: "Keep virtual IP addresses available on a cluster of hosts",
 		Long: `vipd runs on each host of a cluster. The hosts use Raft to agree on the holder of each group of virtual IPs.
-A quorum lease, enforced by the kernel, ensures that two hosts never serve the same address.
+A quorum lease, enforced by the kernel, prevents split brain in partitions, crashes and hangs.
 
 A new daemon waits for ` + "`vipctl init` or `vipctl join`" + `, or joins by itself if the environment variable
 VIPD_TOKEN contains a join token. Membership survives restarts.
