@@ -157,7 +157,7 @@ fuzz: ## run every fuzz target for FUZZTIME (30s) each
 	@.ci/setup build
 	.ci/fuzz $(FUZZTIME)
 
-bench: ## measure vipd beside keepalived and write docs/benchmarks.md (needs root; about 12 minutes)
+bench: ## measure vipd beside keepalived and write docs/benchmarks.md (needs root; about 20 minutes)
 	@[ "$$(id -u)" = 0 ] || { echo "make bench creates network namespaces: run it as root" >&2; exit 1; }
 	@.ci/setup bench
 	@$(MAKE) --no-print-directory build

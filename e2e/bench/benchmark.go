@@ -25,11 +25,15 @@ var addressCounts = []int{1000, 4000}
 // massFailoverRuns is how often each size is measured, each time in a new cluster.
 const massFailoverRuns = 3
 
-// massFailoverSettings returns the settings of vipd and keepalived with a number of addresses.
+// massFailoverSettings returns the settings of vipd and keepalived with a number of addresses. The last one tolerates about the
+// same pause as vipd.
 func massFailoverSettings(bin string, addresses int) []setting {
+	const window = 20 * time.Second
+	tuned := keepalived{addresses: addresses, advert: 400 * time.Millisecond}
 	return []setting{
-		{id: fmt.Sprint("vipd:", addresses), product: vipd{bin: bin, addresses: addresses}, window: 20 * time.Second},
-		{id: fmt.Sprint("keepalived:", addresses), product: keepalived{addresses: addresses}, window: 20 * time.Second},
+		{id: fmt.Sprint("vipd:", addresses), product: vipd{bin: bin, addresses: addresses}, window: window},
+		{id: fmt.Sprint("keepalived:", addresses), product: keepalived{addresses: addresses}, window: window},
+		{id: fmt.Sprint("keepalived:400ms:", addresses), product: tuned, window: window},
 	}
 }
 
@@ -90,8 +94,12 @@ func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error 
 	scaleJobs := append([]job{r.idleJob()}, r.trialJobs([]fault{cableCut}, min(*runs, 5))...)
 	batches := []batch{
 		{settings: settings.failover, jobs: r.trialJobs(benchmarkedFaults, *runs), timeLimit: failoverTimeLimit},
-		{settings: append(slices.Clone(settings.failover), settings.witness), jobs: []job{r.idleJob()}},
-		{settings: settings.scale, jobs: scaleJobs},
+	}
+	for _, s := range append(slices.Clone(settings.failover), settings.witness) {
+		batches = append(batches, batch{settings: []setting{s}, jobs: []job{r.idleJob()}})
+	}
+	for _, s := range settings.scale {
+		batches = append(batches, batch{settings: []setting{s}, jobs: scaleJobs})
 	}
 	for _, s := range settings.crowd {
 		batches = append(batches, batch{settings: []setting{s}, jobs: r.trialJobs(crowdedFaults, min(*runs, 5))})

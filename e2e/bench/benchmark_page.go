@@ -60,7 +60,7 @@ func (v benchmarkView) Crowd() table {
 
 // MassFailover returns the table of the section with many addresses.
 func (v benchmarkView) MassFailover() table {
-	t := table{{"Addresses", "vipd", "keepalived"}}
+	t := table{{"Addresses", "vipd", "keepalived", "keepalived, 400 ms adverts"}}
 	for _, addresses := range addressCounts {
 		row := []string{fmt.Sprint(addresses)}
 		for _, s := range massFailoverSettings("", addresses) {
@@ -78,15 +78,16 @@ func (v benchmarkView) MassFailover() table {
 
 // Idle returns the table of idle costs. Its last row is the witness.
 func (v benchmarkView) Idle() table {
-	t := table{{"", "CPU (of one core)", "Memory", "Packets per second", "Traffic", "Disk writes"}}
-	addRow := func(label string, cost idleCost) {
+	t := table{{"", "CPU (of one core)", "CPU, busiest host", "Memory", "Packets per second", "Traffic", "Disk writes"}}
+	addRow := func(label string, costs []idleCost) {
+		cost := meanCost(costs)
 		traffic := fmt.Sprintf("%.1f kB/s", cost.Bytes/1000)
 		packets := fmt.Sprintf("%.0f", cost.Packets)
 		written := fmt.Sprintf("%.0f MB a day", cost.Written*(24*time.Hour).Seconds()/1e6)
-		t = append(t, []string{label, formatCPU(cost), formatMemory(cost), packets, traffic, written})
+		t = append(t, []string{label, formatCPU(cost), formatCPU(busiest(costs)), formatMemory(cost), packets, traffic, written})
 	}
 	for _, s := range v.settings.failover {
-		addRow(benchmarkLabels[s.id], meanCost(v.Results.idleCosts(s.id)))
+		addRow(benchmarkLabels[s.id], v.Results.idleCosts(s.id))
 	}
 	addRow("vipd witness, 1 s lease", v.witness())
 	return t
@@ -101,12 +102,12 @@ func (v benchmarkView) DefaultCost() string {
 // WitnessMonthly returns the witness's traffic in 30 days.
 func (v benchmarkView) WitnessMonthly() string {
 	const month = 30 * 24 * time.Hour
-	return fmt.Sprintf("%.0f GB", v.witness().Bytes*month.Seconds()/1e9)
+	return fmt.Sprintf("%.0f GB", meanCost(v.witness()).Bytes*month.Seconds()/1e9)
 }
 
-func (v benchmarkView) witness() idleCost {
+func (v benchmarkView) witness() []idleCost {
 	costs := v.Results.idleCosts(v.settings.witness.id)
-	return meanCost(slices.DeleteFunc(costs, func(cost idleCost) bool { return cost.Host != 3 }))
+	return slices.DeleteFunc(costs, func(cost idleCost) bool { return cost.Host != 3 })
 }
 
 // Scale returns the table of the large clusters.
@@ -116,17 +117,23 @@ func (v benchmarkView) Scale() table {
 	}}
 	for _, s := range v.settings.scale {
 		costs := v.Results.idleCosts(s.id)
-		var busiest idleCost
-		for _, cost := range costs {
-			busiest.CPU = max(busiest.CPU, cost.CPU)
-		}
 		cuts := v.Results.cell(s.id, cableCut.id)
 		t = append(t, []string{
 			fmt.Sprint(s.hosts), medianAndWorst(cuts), runsWithTwoHolders(cuts),
-			formatCPU(meanCost(costs)), formatCPU(busiest), formatMemory(meanCost(costs)),
+			formatCPU(meanCost(costs)), formatCPU(busiest(costs)), formatMemory(meanCost(costs)),
 		})
 	}
 	return t
+}
+
+// busiest returns the cost of the host that used the most CPU time.
+func busiest(costs []idleCost) (most idleCost) {
+	for _, cost := range costs {
+		if cost.CPU > most.CPU {
+			most = cost
+		}
+	}
+	return most
 }
 
 func medianAndWorst(c cell) string {

@@ -20,6 +20,10 @@ const (
 	checkpointPath = "bin/comparison-checkpoint.json"
 )
 
+// cutFactor multiplies the runs of the cut in a serial run of the whole table. The pages lead with that fault, and its downtime
+// varies by a whole advertisement interval, so a few runs could rank two similar settings wrongly.
+const cutFactor = 5
+
 // comparisonOptions holds the flags of `bench compare`.
 type comparisonOptions struct {
 	// timeLimit, if positive, selects the quick mode.
@@ -55,9 +59,11 @@ func runComparison(ctx context.Context, args []string, logger *log.Logger) error
 	r.results.Concurrent = o.timeLimit > 0
 	r.results.ProbeInterval = 10 * time.Millisecond
 
+	allJobs := append([]job{r.idleJob(), r.longestPauseJob()}, r.trialJobs(comparedFaults, o.runs)...)
 	isWholeTable := o.products == "" && o.faults == ""
 	if isWholeTable && !r.results.Concurrent {
 		r.checkpoint = checkpointPath
+		allJobs = append(allJobs, r.trialJobs([]fault{cableCut}, cutFactor*o.runs)[o.runs:]...)
 	}
 	if o.resume {
 		err = r.resume()
@@ -68,7 +74,6 @@ func runComparison(ctx context.Context, args []string, logger *log.Logger) error
 		return err
 	}
 
-	allJobs := append([]job{r.idleJob(), r.longestPauseJob()}, r.trialJobs(comparedFaults, o.runs)...)
 	jobs, faultErr := selectByID(allJobs, o.faults, func(j job) string { return j.id })
 	settings, productErr := selectByID(comparedSettings(bin), o.products, func(s setting) string { return s.id })
 	if err := errors.Join(faultErr, productErr); err != nil {
@@ -102,9 +107,9 @@ func (o comparisonOptions) command() string {
 	return fmt.Sprintf("make compare RUNS=%d", o.runs)
 }
 
-// batches puts the jobs that need a health check in clusters of their own, so that the check does not affect the others.
+// batches puts the jobs that need a health check in clusters of their own, so that the check does not affect the others. Slow
+// products skip the additional cuts.
 func (o comparisonOptions) batches(settings []setting, jobs []job) []batch {
-	plainJobs := slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return j.needsCheck })
 	checkedJobs := slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return !j.needsCheck })
 	together := 1
 	if o.timeLimit > 0 {
@@ -112,6 +117,8 @@ func (o comparisonOptions) batches(settings []setting, jobs []job) []batch {
 	}
 	var batches []batch
 	for plain := range slices.Chunk(settings, together) {
+		isSlow := slices.ContainsFunc(plain, func(s setting) bool { return s.labs > 1 })
+		plainJobs := slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return j.needsCheck || (isSlow && j.round >= o.runs) })
 		var checked []setting
 		for _, s := range plain {
 			checked = append(checked, s.withServiceCheck())

@@ -118,7 +118,14 @@ func (v comparisonView) Idle(setting string) string {
 
 // Configurations returns the files of each setting's first host. Files that an earlier setting has too are omitted.
 func (v comparisonView) Configurations() string {
-	byProduct := slices.SortedStableFunc(slices.Values(v.settings), func(a, b setting) int {
+	settings := slices.Clone(v.settings)
+	for _, s := range v.settings {
+		if _, hasCheck := s.product.(serviceChecker); hasCheck && s.id == productName(s.id) {
+			s.id += ": with a check"
+			settings = append(settings, s.withServiceCheck())
+		}
+	}
+	byProduct := slices.SortedStableFunc(slices.Values(settings), func(a, b setting) int {
 		return strings.Compare(productName(a.id), productName(b.id))
 	})
 	var text strings.Builder

@@ -52,6 +52,9 @@ func (c *cluster) failOverAll(ctx context.Context, addresses int) (trial, error)
 	if err := errors.Join(err, sleep(ctx, 2*idleWarmUp)); err != nil { // Both products repeat their announcements for 5 s.
 		return trial{}, err
 	}
+	if err := c.product.ready(ctx, c, holder); err != nil {
+		return trial{}, fmt.Errorf("the idle cluster did not stay healthy: %w", err)
+	}
 	capture, err := captureARP(c.lab.Client)
 	if err != nil {
 		return trial{}, err

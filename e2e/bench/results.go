@@ -37,8 +37,8 @@ type results struct {
 	// Failed lists the jobs that did not produce a result, each as "SETTING JOB".
 	Failed []string `json:"failed,omitempty"`
 
-	cpuAtStart cpuTicks
-	countedTo  time.Time // Took includes the time until then
+	countedTicks cpuTicks
+	countedTo    time.Time // Took includes the time until then
 }
 
 // newResults describes this machine, the vipd in the directory bin, and the given Debian packages.
@@ -58,7 +58,7 @@ func newResults(ctx context.Context, bin string, packages ...string) (*results, 
 		Machine:      describeMachine(),
 		Versions:     strings.Split(strings.TrimSpace(versions), "\n"),
 		LongestPause: map[string]time.Duration{},
-		cpuAtStart:   readCPUTicks(),
+		countedTicks: readCPUTicks(),
 		countedTo:    time.Now(),
 	}, nil
 }
@@ -74,6 +74,7 @@ func (r *results) resume(earlier *results) error {
 	}
 	r.Started = earlier.Started
 	r.Took = earlier.Took
+	r.Utilization = earlier.Utilization
 	r.Resumed = earlier.Resumed + 1
 	r.Trials = earlier.Trials
 	r.Idle = earlier.Idle
@@ -103,12 +104,18 @@ func (r *results) failure() error {
 
 // updateTotals records the duration and the CPU utilization of the run so far.
 func (r *results) updateTotals() {
-	r.Took += time.Since(r.countedTo)
-	r.countedTo = time.Now()
+	period := time.Since(r.countedTo)
 	now := readCPUTicks()
-	idle := float64(now.idle - r.cpuAtStart.idle)
-	total := float64(max(now.total-r.cpuAtStart.total, 1))
-	r.Utilization = 100 * (1 - idle/total)
+	idle := float64(now.idle - r.countedTicks.idle)
+	total := float64(now.total - r.countedTicks.total)
+	if total == 0 {
+		return // The counters have not advanced, so the next call accounts for this period.
+	}
+	busyPercent := 100 * (1 - idle/total)
+	r.Took += period
+	r.Utilization += (busyPercent - r.Utilization) * float64(period) / float64(r.Took)
+	r.countedTo = r.countedTo.Add(period)
+	r.countedTicks = now
 }
 
 // cpuTicks counts the clock ticks of all CPUs since boot.

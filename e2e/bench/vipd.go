@@ -116,8 +116,8 @@ func (v vipd) ready(ctx context.Context, _ *cluster, holder *machine) error {
 	if err := requireFirstHost(holder); err != nil {
 		return err
 	}
-	// The exit code also reports warnings, such as that of a disk that all machines share.
-	return holder.expect(ctx, v.command("status")+" || true", "can fail without an outage")
+	// The exit code 1 stands for warnings, such as that of a disk that all machines share.
+	return holder.expect(ctx, v.command("status")+" || [ $? = 1 ]", "can fail without an outage")
 }
 
 func (v vipd) vipctl(ctx context.Context, m *machine, args string) error {
