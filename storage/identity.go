@@ -32,6 +32,18 @@ type Identity struct {
 	Peers []Peer `json:"peers,omitempty"`
 }
 
+// HasJoinRequest reports whether the identity has any field that only a node that waits to be admitted needs.
+func (id *Identity) HasJoinRequest() bool {
+	return id.Replaces != "" || id.Role != "" || id.RequestedBy != ""
+}
+
+// ForgetJoinRequest clears those fields.
+func (id *Identity) ForgetJoinRequest() {
+	id.Replaces = ""
+	id.Role = ""
+	id.RequestedBy = ""
+}
+
 // Peer is where another node was last seen.
 type Peer struct {
 	Name    string `json:"name"`

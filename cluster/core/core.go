@@ -242,6 +242,8 @@ func (c *Core) openMembership() {
 	c.mux.ServeTickets(membership.NewTokenServer(c.Log, c.Proposer, c.Signer, c.Keyring).Serve)
 	self := c.options.Node(c.Self.DataDirID)
 	self.Wanted = state.Role(c.Identity.Role)
+	// A node that replaces its former self gets the log before it is admitted, because the leader takes it for that one.
+	isJoining := c.initProfile == nil && (!c.hadState || c.Identity.Replaces != "")
 	c.Joiner = membership.NewJoiner(membership.JoinerOptions{
 		Request: membership.AdmissionRequest{
 			Node: self, By: c.Identity.RequestedBy, MaxCommandVersion: state.CommandVersion,
@@ -253,7 +255,7 @@ func (c *Core) openMembership() {
 		Calls:    c.Calls,
 		Keyring:  c.Keyring,
 		Admitter: c.admitter,
-	}, c.initProfile == nil && !c.hadState)
+	}, isJoining)
 }
 
 // Start starts gossip and Raft. From then on the components receive datagrams and commits, and act on them once they

@@ -23,11 +23,15 @@ func (c *Core) WaitLease(ctx context.Context) error {
 // maintainMembership joins gossip, has the cluster record this node, saves the peers' addresses for the next start,
 // and notices a removal, until ctx ends.
 func (c *Core) maintainMembership(ctx context.Context) error {
+	hasJoinRequest := c.Identity.HasJoinRequest()
 	for {
 		c.Peers.Join(ctx)
 		c.Joiner.RequestJoin(ctx)
 		if view := c.View(); c.Me(view) != nil { // otherwise the state lags, and the saved addresses are better
 			c.Peers.Remember(view)
+			if hasJoinRequest {
+				hasJoinRequest = !c.forgetJoinRequest()
+			}
 		}
 		c.Membership.NoticeRemoval(ctx, c.Lease.HasLease(), c.Joiner.Status().Joining)
 		wait := joinRetry
@@ -38,6 +42,15 @@ func (c *Core) maintainMembership(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// forgetJoinRequest removes the request to be admitted from the data directory, and reports whether that succeeded.
+func (c *Core) forgetJoinRequest() bool {
+	err := c.options.Dir.ChangeIdentity((*storage.Identity).ForgetJoinRequest)
+	if err != nil {
+		c.Log.Warn("cannot record that this node has joined", "error", err)
+	}
+	return err == nil
 }
 
 // WasRemoved reports whether this node was a member and no longer is. It is false for a node that is still joining,

@@ -100,10 +100,6 @@ func (p *Peers) Remember(view *state.State) {
 	err := p.Dir.ChangeIdentity(func(id *storage.Identity) {
 		id.Peers = peers
 		id.Listen = p.Listen.String()
-		// The cluster has admitted this node, so the join request is no longer needed.
-		id.Role = ""
-		id.Replaces = ""
-		id.RequestedBy = ""
 	})
 	if err != nil {
 		p.Log.Warn("cannot save the members' addresses", "error", err)

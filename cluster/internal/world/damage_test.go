@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"vipd/cluster/api"
 	"vipd/e2e/need"
 )
 
@@ -75,9 +76,7 @@ func (w *World) watchVotes(hosts ...*Host) {
 func TestDamagedVoterFile(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		_, _, voter := roles(w)
-		damaged := voter.Snapshot()
-		damaged.files["voter"].Data = []byte("nonsense")
-		voter.RollBack(damaged)
+		damageVoterFile(voter)
 		w.Sleep(30 * time.Second)
 		holder := w.Holder("g1")
 		w.Isolate(holder) // the failover needs both other voters
@@ -132,4 +131,51 @@ func playCorruption(t *testing.T, files ...string) {
 			})
 		}
 	}
+}
+
+func damageVoterFile(h *Host) {
+	files := h.Snapshot()
+	files.files["voter"].Data = []byte("nonsense")
+	h.RollBack(files)
+}
+
+// A host that rejoins by itself already receives the log while it waits to be admitted. It continues after a reboot.
+func TestRebootDuringAutomaticRejoin(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		_, _, voter := roles(w)
+		damageVoterFile(voter)
+		w.Sleep(3 * time.Second)
+		voter.PowerOff()
+		voter.Start()
+		w.Sleep(30 * time.Second)
+		w.Rejoined()
+	})
+}
+
+// The second rejoin replaces the data directory of the first one, not the original.
+func TestTwoAutomaticRejoins(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		_, _, voter := roles(w)
+		for range 2 {
+			damageVoterFile(voter)
+			w.Sleep(30 * time.Second)
+			w.Rejoined()
+		}
+	})
+}
+
+// A rejoin that is complete does not let the host come back after it has been removed.
+func TestRemovalAfterAutomaticRejoin(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, _, voter := roles(w)
+		damageVoterFile(voter)
+		w.Sleep(30 * time.Second)
+		voter.PowerOff()
+		mustCall(leader, api.RemoveRequest{Node: voter.Name, Force: true})
+		voter.Start()
+		w.Sleep(30 * time.Second)
+		if nodeStatus(leader, voter).Name != "" {
+			w.Fail("%s is a member again", voter.Name)
+		}
+	})
 }

@@ -144,9 +144,7 @@ func TestDrainSurvivesAutomaticRejoin(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		leader, _, drained := roles(w)
 		mustCall(leader, api.DrainRequest{Node: drained.Name, On: true})
-		files := drained.Snapshot()
-		files.files["voter"].Data = []byte("nonsense")
-		drained.RollBack(files)
+		damageVoterFile(drained)
 		w.Sleep(20 * time.Second)
 		w.Rejoined()
 		if !nodeStatus(leader, drained).Drained {
