@@ -75,7 +75,8 @@ type Term struct {
 	What string `json:"what"`
 }
 
-// Unsettled reports whether some live node is suspect or has not reported yet. Both conditions are transient.
+// Unsettled reports whether some live node is suspect, or its registered process has not reported. That usually ends within a
+// second, but lasts for as long as a node is down during its restart-hold, or cannot register because its disk has failed.
 func (h Health) Unsettled(s *state.State) bool {
 	for name, n := range s.Nodes {
 		if n.Live() && (h[name].Suspect != "" || h[name].Incarnation != n.Incarnation) {

@@ -12,16 +12,16 @@ const maxSuccessors = 4
 // Successors returns the new list of successors for each group whose list must change.
 //
 // The first successor is the node that [Decide] would choose if the holder failed, so a failover spreads groups in the
-// same way as any other placement. Successors returns nil while the health of some node is unsettled.
+// same way as any other placement. While the health of some node is unsettled, the lists only grow: that node keeps its
+// place, and a node that has become eligible need not wait for it.
 func Successors(s *state.State, h Health) map[string][]string {
-	if h.Unsettled(s) {
-		return nil
-	}
+	isUnsettled := h.Unsettled(s)
 	changed := map[string][]string{}
 	holders := HoldersOf(s)
 	for holder := range s.Nodes {
 		held := s.AssignedTo(holder)
-		if len(held) == 0 {
+		mayGrow := func(group string) bool { return hasRoomForAHost(s, s.Assignments[group]) }
+		if len(held) == 0 || (isUnsettled && !slices.ContainsFunc(held, mayGrow)) {
 			continue
 		}
 		targets := Targets(IfFailed(s, holder), h, held)
@@ -38,12 +38,40 @@ func Successors(s *state.State, h Health) map[string][]string {
 					candidates = append(candidates, c.Node)
 				}
 			}
-			if !isUpToDate(s.Assignments[group].Next, candidates, priorities) {
+			current := s.Assignments[group].Next
+			switch {
+			case isUnsettled:
+				if longer := withNewcomers(current, candidates); len(longer) > len(current) {
+					changed[group] = longer
+				}
+			case !isUpToDate(current, candidates, priorities):
 				changed[group] = slices.Clone(candidates[:min(len(candidates), maxSuccessors)])
 			}
 		}
 	}
 	return changed
+}
+
+// hasRoomForAHost reports whether a running host could be added to a line. It saves ranking a thousand groups in the middle of
+// a failover.
+func hasRoomForAHost(s *state.State, a *state.Assignment) bool {
+	for name, node := range s.Nodes {
+		if node.Live() && !node.IsWitness() && a.Place(name) < 0 {
+			return len(a.Next) < maxSuccessors
+		}
+	}
+	return false
+}
+
+// withNewcomers returns a list of successors, followed by as many of the other candidates as fit.
+func withNewcomers(successors, candidates []string) []string {
+	longer := slices.Clone(successors)
+	for _, node := range candidates {
+		if len(longer) < maxSuccessors && !slices.Contains(longer, node) {
+			longer = append(longer, node)
+		}
+	}
+	return longer
 }
 
 // isUpToDate reports whether a list of successors starts with the best candidate and is filled with other candidates.

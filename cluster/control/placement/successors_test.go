@@ -46,6 +46,7 @@ func TestSuccessors(t *testing.T) {
 	dead := newCluster(3).group("a", "n1", priorities(110, 100, 90)).next("a", "n2", "n3")
 	dead.Nodes["n2"].Incarnation = ""
 	unable := func(h *NodeHealth) { h.Ineligible = map[string]string{"a": "check x fails"} }
+	unreported := func(h *NodeHealth) { h.Incarnation = "earlier" }
 	for _, tt := range []struct {
 		name string
 		in   *cluster
@@ -81,10 +82,14 @@ func TestSuccessors(t *testing.T) {
 				h.Refused = map[string]string{"a": "IPv6 is off"}
 			}), "a: n3",
 		},
-		{"nothing changes while a node is suspect",
-			newCluster(3).group("a", "n1").withHealth("n3", suspect), ""},
-		{"nothing changes while a node has not reported",
-			newCluster(3).group("a", "n1").withHealth("n3", func(h *NodeHealth) { h.Incarnation = "earlier" }), ""},
+		{"a suspect node keeps its place",
+			newCluster(3).group("a", "n1").next("a", "n3", "n2").withHealth("n3", suspect), ""},
+		{"so does a node that has not reported",
+			newCluster(3).group("a", "n1").next("a", "n3", "n2").withHealth("n3", unreported), ""},
+		{"another node is added behind it",
+			newCluster(3).group("a", "n1").next("a", "n3").withHealth("n3", suspect), "a: n3 n2"},
+		{"a node is added while the holder has not reported",
+			newCluster(2).group("a", "n1").withHealth("n1", unreported), "a: n2"},
 		{"apart",
 			newCluster(3).group("a", "n1", apart(110, 100, 90)).group("b", "n2", apart(100, 110, 90)),
 			"a: n3 n2\nb: n3 n1"},

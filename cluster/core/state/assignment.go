@@ -32,9 +32,8 @@ type Assignment struct {
 // IsNew reports whether the group has never had a holder.
 func (a *Assignment) IsNew() bool { return a.Holder == "" && a.Reason.Cause == NewGroup }
 
-// Place returns a node's place in line for the group: 0 for the holder, 1 for the first successor, and so on. It
-// returns
-// -1 for any other node.
+// Place returns a node's place in line for the group: 0 for the holder, 1 for the first successor, and so on. It returns -1
+// for any other node.
 func (a *Assignment) Place(node string) int {
 	if a.Holder == node {
 		return 0

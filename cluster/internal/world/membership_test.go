@@ -303,3 +303,24 @@ func TestLastLearnerIsDemotedAfterAJoin(t *testing.T) {
 		w.Within(settleTimeout, "b is a learner", func() bool { return nodeStatus(witness, b).Role == "learner" })
 	})
 }
+
+// A host that returns is put in line although another one stays silent for its whole restart-hold.
+func TestHostReturnsDuringRestartHoldOfAnother(t *testing.T) {
+	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+		leader := w.awaitLeader()
+		others := w.Hosts(leader)
+		holder, returning, silent := others[0], others[1], others[2]
+		w.Move("g1", holder)
+		for _, h := range w.Hosts(holder) {
+			mustCall(leader, api.DrainRequest{Node: h.Name, On: true})
+		}
+		restartHold(w, silent, 30*time.Second)
+		silent.PowerOff()
+		w.Sleep(2 * time.Second)
+		mustCall(leader, api.DrainRequest{Node: returning.Name})
+		w.Sleep(placementTime)
+		w.BlockTCP(leader)
+		holder.PowerOff()
+		w.awaitHolder("g1", returning, failover)
+	})
+}
