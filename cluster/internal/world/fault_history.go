@@ -57,11 +57,13 @@ type hostHistory struct {
 	crashedAt    time.Time
 	diskFailedAt time.Time // the member could not write, and so had to restart without committing a handover
 	startedAt    time.Time // the current member started
+	ranAt        time.Time // any member was running
 
-	amnesiaAt      time.Time // the voter lost track of its grants, by a boot, a suspension or a recovery
-	waitsUntil     time.Time // the end of the longest lease that the voter may have granted before that
-	unregisteredAt time.Time // the node's own log did not name its process
-	hasSavedGrants bool      // a process of this boot has registered, and so leaves its grants to the next one
+	amnesiaAt      time.Time     // the voter lost track of its grants, by a boot, a suspension or a recovery
+	waitsUntil     time.Time     // the end of the longest lease that the voter may have granted before that
+	waitsFor       time.Duration // the length of that lease
+	unregisteredAt time.Time     // the node's own log did not name its process
+	hasSavedGrants bool          // a process of this boot has registered, and so leaves its grants to the next one
 
 	outdatedSince time.Time // since when the node has not known the current voters; zero while it does
 	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
@@ -223,10 +225,12 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.amnesiaAt, hasStarted && !history.hasSavedGrants)
 	history.hasSavedGrants = history.hasSavedGrants || status.registered
 	// The return of a daemon ends a fault. A clean restart alone costs nothing, but it can prolong a failover that another
-	// fault causes.
-	if hasStarted && (hadFailed || h.world.isAnotherHostDisturbed(h)) {
+	// fault causes: the new process keeps the grants of its predecessor for one more lease.
+	missedAFailover := h.world.history.leasesExpireAt.After(history.ranAt)
+	if hasStarted && (hadFailed || missedAFailover || h.world.isAnotherHostDisturbed(h)) {
 		h.world.allowFailover()
 	}
+	mark(&history.ranAt, status.member != nil)
 	history.member = status.member
 	if status.member != nil {
 		history.clusterID = status.member.Identity.ClusterID
@@ -311,12 +315,16 @@ func (h *Host) sampleClocks(now time.Time) {
 }
 
 // sampleStartupWait records how long a voter may wait. It decides that when it has registered, from its disk and the log.
+// A suspension during the wait starts it again, with the same length.
 func (h *Host) sampleStartupWait(status memberStatus) {
 	history := &h.faults
+	if history.amnesiaAt.After(history.waitsUntil) || history.startedAt.After(history.sampledAt) {
+		history.waitsFor = 0
+	}
 	if time.Since(latest(history.unregisteredAt, history.amnesiaAt)) <= 2*statusInterval {
 		// The node may pass through the newest state between two readings of its status.
-		maxLease := max(status.maxLease, h.world.history.view.MaxLeaseInUse())
-		history.waitsUntil = latest(history.waitsUntil, history.amnesiaAt.Add(h.world.grantTime(maxLease)))
+		history.waitsFor = max(history.waitsFor, status.maxLease, h.world.history.view.MaxLeaseInUse())
+		history.waitsUntil = latest(history.waitsUntil, history.amnesiaAt.Add(h.world.grantTime(history.waitsFor)))
 	}
 }
 

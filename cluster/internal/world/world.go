@@ -76,6 +76,9 @@ func (w *World) report(t *testing.T, replay string) {
 	}
 	if len(w.failures) > 0 {
 		t.Errorf("%s\nto repeat this run: %s", strings.Join(w.failures, "\n"), replay)
+		if *searchTime > 0 { // The test's own output comes only when the search ends.
+			fmt.Println("failed:", replay)
+		}
 	}
 }
 
