@@ -152,6 +152,22 @@ func TestRebootDuringAutomaticRejoin(t *testing.T) {
 	})
 }
 
+// The log that such a host has received names its former self, so a cluster that continued from it would have no member.
+func TestNoRecoveryDuringAutomaticRejoin(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, other, voter := roles(w)
+		damageVoterFile(voter)
+		w.Sleep(3 * time.Second)
+		leader.PowerOff()
+		other.PowerOff()
+		w.Sleep(5 * time.Second)
+		_, err := call(voter, api.RecoverRequest{Yes: true, Lost: []string{leader.Name, other.Name}})
+		if err == nil || !strings.Contains(err.Error(), "has not rejoined yet") {
+			w.Fail("recover: %v", err)
+		}
+	})
+}
+
 // The second rejoin replaces the data directory of the first one, not the original.
 func TestTwoAutomaticRejoins(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
