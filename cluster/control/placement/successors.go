@@ -56,7 +56,7 @@ func Successors(s *state.State, h Health) map[string][]string {
 // a failover.
 func hasRoomForAHost(s *state.State, a *state.Assignment) bool {
 	for name, node := range s.Nodes {
-		if node.Live() && !node.IsWitness() && a.Place(name) < 0 {
+		if node.Live() && !node.IsWitness() && !node.Drained && a.Place(name) < 0 {
 			return len(a.Next) < maxSuccessors
 		}
 	}

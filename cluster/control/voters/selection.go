@@ -106,12 +106,13 @@ func (s *Selection) observeMembers(view *state.State, now promise.Instant) {
 // mayChangeVoters reports whether a change of the voters is safe now, and would not interrupt a holder. The first response
 // of a voter in its startup wait would make a holder drop what the former voters had granted.
 //
-// The leader does not wait for a voter that is leaving or whose reports do not arrive, since the change may be what gets rid
-// of that voter.
+// The leader does not wait for a voter that is leaving or that it cannot reach. Such a voter may never end its wait, and the
+// change may be what gets rid of it.
 func (s *Selection) mayChangeVoters(cluster health.Cluster) bool {
 	for _, name := range cluster.State.Voters.Names {
 		node := cluster.State.Nodes[name]
-		isAwaited := node.Live() && !node.Leaving && cluster.IsCurrent(name)
+		isReachable := cluster.IsCurrent(name) && s.Raft.Reaches(name)
+		isAwaited := node.Live() && !node.Leaving && isReachable
 		if isAwaited && !isPastStartupWait(cluster, name) {
 			return false
 		}
