@@ -20,7 +20,7 @@ func (n *Node) replaceDataDir(id storage.Identity) error {
 		Peers:     id.Peers,
 		Replaces:  id.Replaces,
 	}
-	if next.Replaces == "" { // otherwise the cluster never admitted the current directory
+	if next.Replaces == "" { // otherwise the node has not learned that the current directory was admitted
 		next.Replaces = n.options.Dir.DataDirID()
 	}
 	if err := n.options.Dir.DiscardLog(); err != nil {

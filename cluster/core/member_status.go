@@ -24,6 +24,9 @@ func (c *Core) WaitLease(ctx context.Context) error {
 // and notices a removal, until ctx ends.
 func (c *Core) maintainMembership(ctx context.Context) error {
 	hasJoinRequest := c.Identity.HasJoinRequest()
+	if hasJoinRequest && c.isAdmittedInLog() {
+		c.Joiner.Stop() // An operator may have removed this node since.
+	}
 	for {
 		c.Peers.Join(ctx)
 		c.Joiner.RequestJoin(ctx)
@@ -42,6 +45,12 @@ func (c *Core) maintainMembership(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// isAdmittedInLog reports whether this node's log has its admission. After a start, the view may lack that.
+func (c *Core) isAdmittedInLog() bool {
+	latest, _, err := c.Raft.StateAtLogEnd()
+	return err == nil && c.Me(latest) != nil
 }
 
 // forgetJoinRequest removes the request to be admitted from the data directory, and reports whether that succeeded.

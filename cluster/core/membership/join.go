@@ -43,12 +43,12 @@ type Joiner struct {
 
 // JoinStatus is the progress of a join.
 type JoinStatus struct {
-	Joining  bool  // this node has never been a member, and is asking to become one
+	Joining  bool  // this data directory has never been admitted, and the node is asking for that
 	Accepted bool  // a member has confirmed the admission
 	Refused  error // why the cluster refuses this node, or nil
 }
 
-// NewJoiner returns a Joiner. joining is true for a node that has never been a member.
+// NewJoiner returns a Joiner. joining is true if the data directory has never been admitted.
 func NewJoiner(o JoinerOptions, joining bool) *Joiner {
 	return &Joiner{JoinerOptions: o, labels: o.Request.Node.Labels, status: JoinStatus{Joining: joining}}
 }
@@ -67,7 +67,7 @@ func (j *Joiner) SetLabels(labels map[string]string) {
 	j.labels = labels
 }
 
-// Stop keeps a node that is leaving the cluster from asking to be admitted again.
+// Stop keeps a node that has been admitted, or is leaving the cluster, from asking to be admitted again.
 func (j *Joiner) Stop() {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -149,7 +149,7 @@ func (v *Verifier) VerifyAtStartup(ctx context.Context) error {
 }
 
 // NoticeRemoval checks whether the cluster removed this node while it was down or partitioned, which Raft does not tell
-// it. Call it periodically from one goroutine. joining is true for a node that has never been a member.
+// it. Call it periodically from one goroutine. joining is as in [JoinStatus].
 func (v *Verifier) NoticeRemoval(ctx context.Context, hasLease, joining bool) {
 	self := v.Self.EntryIn(v.Raft.View())
 	switch {
