@@ -111,13 +111,17 @@ func (s *Selection) observeMembers(view *state.State, now promise.Instant) {
 func (s *Selection) mayChangeVoters(cluster health.Cluster) bool {
 	for _, name := range cluster.State.Voters.Names {
 		node := cluster.State.Nodes[name]
-		isReachable := cluster.IsCurrent(name) && s.Raft.Reaches(name)
-		isAwaited := node.Live() && !node.Leaving && isReachable
+		isAwaited := node.Live() && !node.Leaving && s.isReachable(cluster, name)
 		if isAwaited && !isPastStartupWait(cluster, name) {
 			return false
 		}
 	}
 	return s.Configuration.MayChangeVoters()
+}
+
+// isReachable reports whether a member's reports arrive, and it responds to Raft's requests.
+func (s *Selection) isReachable(cluster health.Cluster, name string) bool {
+	return cluster.IsCurrent(name) && s.Raft.Reaches(name)
 }
 
 // isPastStartupWait reports whether the registered daemon of a live member has reported the end of its startup wait.
@@ -207,8 +211,8 @@ func (s *Selection) members(cluster health.Cluster, servers map[string]state.Rol
 		}
 		if node != nil {
 			m.Role = node.Wanted
-			// A node that is being replaced is not registered as running, but it follows the log until its removal.
-			m.Live = m.Live || (node.Leaving && report.Applied >= view.Index)
+			// A node that is being removed or replaced is not registered as running, but it follows the log until its removal.
+			m.Live = m.Live || (node.Leaving && s.isReachable(cluster, name))
 		}
 		isCaughtUp := report.Applied >= view.Voters.Index
 		m.Ready = node.Live() && isCaughtUp && isPastStartupWait(cluster, name) && s.Raft.Reaches(name)

@@ -153,6 +153,21 @@ func TestSelectionWaitsForMembers(t *testing.T) {
 	clustertest.Diff(t, "removes b", true, changes())
 }
 
+// Two of three voters are being removed, so each removal needs the other one's vote. On a busy cluster, no report ever has the
+// newest index.
+func TestLeavingVoterCountsForQuorum(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b", "c")
+	s := newTestSelection(clustertest.IdleRaft(t))
+	parttest.Deliver(t, s.Health, "a", health.Report{Applied: view.Index})
+	for _, name := range []string{"b", "c"} {
+		parttest.Deliver(t, s.Health, name, health.Report{Applied: view.Index})
+		view = clustertest.Grow(t, view, state.Command{Leave: &state.Leave{Node: name}}, stopped(name))
+	}
+	servers := map[string]state.Role{"a": state.Voter, "b": state.Voter, "c": state.Voter}
+	change, _ := s.nextChange(t.Context(), s.Health.Cluster().Assuming(view, nil), servers)
+	clustertest.Diff(t, "removes a voter", true, change != nil)
+}
+
 // A new leader counts a member's absence from when it first sees it.
 func TestSelectionNoticesAbsentMembers(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b")
