@@ -32,18 +32,6 @@ type Identity struct {
 	Peers []Peer `json:"peers,omitempty"`
 }
 
-// HasJoinRequest reports whether the identity has any field that only a node that waits to be admitted needs.
-func (id *Identity) HasJoinRequest() bool {
-	return id.Replaces != "" || id.Role != "" || id.RequestedBy != ""
-}
-
-// ForgetJoinRequest clears those fields.
-func (id *Identity) ForgetJoinRequest() {
-	id.Replaces = ""
-	id.Role = ""
-	id.RequestedBy = ""
-}
-
 // Peer is where another node was last seen.
 type Peer struct {
 	Name    string `json:"name"`
@@ -59,6 +47,9 @@ func (i Identity) GoString() string { return i.String() }
 
 // LogValue omits the secrets.
 func (i Identity) LogValue() slog.Value { return slog.StringValue(i.String()) }
+
+// HasJoinRequest reports whether any of Replaces, Role and RequestedBy is set, which a node needs only until it is admitted.
+func (i Identity) HasJoinRequest() bool { return i.Replaces != "" || i.Role != "" || i.RequestedBy != "" }
 
 // Identity returns the saved identity, and whether this node has joined a cluster. It fails with ErrDamaged if the
 // file is corrupt.

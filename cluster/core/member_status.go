@@ -55,7 +55,11 @@ func (c *Core) isAdmittedInLog() bool {
 
 // forgetJoinRequest removes the request to be admitted from the data directory, and reports whether that succeeded.
 func (c *Core) forgetJoinRequest() bool {
-	err := c.options.Dir.ChangeIdentity((*storage.Identity).ForgetJoinRequest)
+	err := c.options.Dir.ChangeIdentity(func(id *storage.Identity) {
+		id.Replaces = ""
+		id.Role = ""
+		id.RequestedBy = ""
+	})
 	if err != nil {
 		c.Log.Warn("cannot record that this node has joined", "error", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
 )
 
@@ -93,14 +92,6 @@ func (w *World) statusAt(h *Host) api.Status { return mustCall(h, api.StatusRequ
 func hasLease(h *Host) bool {
 	status, err := call(h, api.StatusRequest{})
 	return err == nil && status.Quorum
-}
-
-// warns reports whether the status on a host has a condition with the given code whose message contains text.
-func warns(at *Host, code condition.Code, text string) bool {
-	status, err := call(at, api.StatusRequest{})
-	return err == nil && slices.ContainsFunc(status.Conditions.Unfolded().WithCode(code), func(c condition.Condition) bool {
-		return strings.Contains(c.Message(), text)
-	})
 }
 
 // nodeStatus returns what the status on the host at says about another host. It is zero if that host is not a member.

@@ -4,9 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 )
 
 // Timeouts of commands. A join takes longest, because it returns only when the node votes.
@@ -82,3 +85,11 @@ func (w *World) Reinstall(h, at *Host) {
 func (w *World) token(at *Host) string { return mustCall(at, api.TokenRequest{}).Token }
 
 func (w *World) joinWith(h *Host, token string) { mustCall(h, api.JoinRequest{Token: token}) }
+
+// warns reports whether the status on a host has a condition with the given code whose message contains text.
+func warns(at *Host, code condition.Code, text string) bool {
+	status, err := call(at, api.StatusRequest{})
+	return err == nil && slices.ContainsFunc(status.Conditions.Unfolded().WithCode(code), func(c condition.Condition) bool {
+		return strings.Contains(c.Message(), text)
+	})
+}
