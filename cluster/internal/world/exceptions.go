@@ -268,7 +268,10 @@ func (w *World) apartAt(h *Host, quorum []*Host) time.Time {
 // voterExcuse returns until when a voter that is running and reachable may grant nothing.
 func (w *World) voterExcuse(voter *Host) excuse {
 	history := &voter.faults
-	e := excuse{startupWait, history.waitsUntil}
+	e := longest(
+		excuse{startupWait, history.waitsUntil},
+		membershipChange.after(history.misgrantedAt, w.grantTime(w.longestOrdinaryLease())),
+	)
 	if time.Since(latest(history.unregisteredAt, history.outdatedAt)) > time.Minute {
 		return e
 	}

@@ -68,6 +68,11 @@ type hostHistory struct {
 	outdatedSince time.Time // since when the node has not known the current voters; zero while it does
 	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
 
+	nonVoterAt time.Time // the node was not among the committed voters
+	// misgrantedAt is when a fault last came so soon after the node's promotion that a successor may have failed with a grant
+	// that it had not yet given back to the holder.
+	misgrantedAt time.Time
+
 	behindSince time.Time // since when the node and the log have disagreed about a group; zero while they agree
 	behindAt    time.Time // that had lasted for longer than an undisturbed commit takes
 
@@ -98,7 +103,18 @@ func (w *World) fault(change func(), format string, args ...any) {
 	change()
 	w.history.lastFault = time.Now()
 	w.allowFailover()
+	w.noteMisgrants()
 	w.sampleFaults()
+}
+
+// noteMisgrants records a fault for the voters that the holders may not have asked for their grants yet. The caller holds mu.
+func (w *World) noteMisgrants() {
+	for _, h := range w.hosts {
+		isVoter := w.history.view != nil && w.history.view.Votes(h.Name)
+		if isVoter && time.Since(h.faults.nonVoterAt) <= w.history.view.Profile.Renew+w.margin() {
+			h.faults.misgrantedAt = time.Now()
+		}
+	}
 }
 
 // allowFailover gives the groups whose holder has just been disturbed the time for one failover. The caller holds mu.
@@ -258,6 +274,7 @@ func (h *Host) sampleFaults(now time.Time) {
 		h.lostData = false
 	}
 	mark(&history.lostDataAt, h.lostData)
+	mark(&history.nonVoterAt, !h.world.history.view.Votes(h.Name))
 	mark(&history.stalledAt, h.disk.latency >= hangingSync || h.disk.broken != nil || h.tcpBlocked+h.connectBlocked > 0)
 	mark(&history.unregisteredAt, !status.registered)
 	if status.member != nil {
