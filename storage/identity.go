@@ -49,7 +49,9 @@ func (i Identity) GoString() string { return i.String() }
 func (i Identity) LogValue() slog.Value { return slog.StringValue(i.String()) }
 
 // HasJoinRequest reports whether any of Replaces, Role and RequestedBy is set, which a node needs only until it is admitted.
-func (i Identity) HasJoinRequest() bool { return i.Replaces != "" || i.Role != "" || i.RequestedBy != "" }
+func (i Identity) HasJoinRequest() bool {
+	return i.Replaces != "" || i.Role != "" || i.RequestedBy != ""
+}
 
 // Identity returns the saved identity, and whether this node has joined a cluster. It fails with ErrDamaged if the
 // file is corrupt.
