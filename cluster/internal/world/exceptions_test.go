@@ -102,27 +102,13 @@ var exceptionCases = map[exception]exceptionCase{
 
 	runningHooks: {threeHosts, func(w *World) func() {
 		_, holder, _ := roles(w)
-		finish := make(chan struct{})
-		w.Install("/prepare", func(ctx context.Context, _ *Host) error {
-			select {
-			case <-finish:
-			case <-ctx.Done():
-			}
-			return ctx.Err()
-		})
-		g := groupsOf(w.setup)[0]
-		g.Prepare = &state.Hook{Path: "/prepare", Timeout: time.Minute}
-		w.apply(holder, g)
-		w.Sleep(time.Second)
+		finish := useBlockingPrepare(w)
 		holder.PowerOff()
-		return func() { close(finish) }
+		return finish
 	}, 0},
 
 	newAddress: {threeHosts, func(w *World) func() {
-		g := groupsOf(w.setup)[0]
-		g.Probe = true
-		w.apply(w.awaitLeader(), g)
-		w.Sleep(time.Second)
+		useProbes(w)
 		free := w.Occupy(0)
 		w.rebootAll()
 		w.Sleep(5 * time.Second)
@@ -282,14 +268,146 @@ func TestPacketLossIsNoLossOfQuorum(t *testing.T) {
 // A holder that drops its address for an instant is reported.
 func TestBlinkIsReported(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {
-		h := w.Holder("g1")
-		w.mu.Lock()
-		addresses := h.addresses
-		w.change(h, func() { h.addresses = nil })
-		w.change(h, func() { h.addresses = addresses })
-		w.mu.Unlock()
+		w.blink(w.Holder("g1"))
 		w.expectReport("although it is healthy", 2*handoverTime)
 	})
+}
+
+// A holder may yield to the main part of its segment, but one cut link does not put it outside of that part.
+func TestBlinkInMainPartIsReported(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		_, holder, third := roles(w)
+		useProbes(w)
+		w.CutPath(holder, third)
+		w.Sleep(5 * time.Second)
+		w.blink(holder)
+		w.expectReport("although it is healthy", 2*handoverTime)
+	})
+}
+
+// A holder with a failed switch port is reported as soon as the hosts have been able to compare their probes for long enough.
+func TestUndetectedPortFailureIsReported(t *testing.T) {
+	circumstances := map[string]func(w *World, holder, third *Host){
+		"in a healthy cluster": func(*World, *Host, *Host) {},
+		"after another host has failed": func(w *World, _, third *Host) {
+			w.Sleep(time.Second)
+			third.PowerOff()
+		},
+		"after a short isolation": func(w *World, holder, _ *Host) {
+			w.Sleep(time.Second)
+			repair := w.Isolate(holder)
+			w.Sleep(state.LAN.Renew)
+			repair()
+		},
+		"with one cut link": func(w *World, holder, third *Host) { w.CutPath(holder, third) },
+	}
+	for name, circumstance := range circumstances {
+		t.Run(name, func(t *testing.T) {
+			Play(t, threeHosts, func(w *World) {
+				_, holder, third := roles(w)
+				useProbes(w)
+				w.mu.Lock()
+				w.blindProbes = true
+				w.mu.Unlock()
+				w.Unplug(holder)
+				circumstance(w, holder, third)
+				w.Sleep(portFailoverTime)
+				w.expectReport("after its switch port has failed", 2*handoverTime)
+			})
+		})
+	}
+}
+
+// A restart during a failover adds one lease, and no more.
+func TestRestartProlongsAFailoverOnce(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		_, holder, third := roles(w)
+		holder.PowerOff()
+		w.setBlackout()
+		third.Stop()
+		third.Start()
+		w.Sleep(state.LAN.Lease)
+		w.expectReport("has been down for", state.LAN.Lease/2)
+	})
+}
+
+// A restart during a planned move adds nothing.
+func TestRestartDoesNotProlongAMove(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		leader, _, third := roles(w)
+		finish := useBlockingPrepare(w)
+		w.inBackground(func() { try(leader, api.MoveRequest{Group: "g1", Node: leader.Name}) })
+		w.Within(time.Second, "g1 goes down", func() bool { return w.Holder("g1") == nil })
+		w.setBlackout()
+		third.Stop()
+		third.Start()
+		w.Sleep(state.LAN.Renew)
+		finish()
+		w.expectReport("has been down for", handoverTime+2*checkInterval)
+	})
+}
+
+// A suspension starts a voter's startup wait again, with its original length.
+func TestSuspensionRestartsStartupWaitOnce(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		_, _, voter := roles(w)
+		voter.PowerOff()
+		voter.Start()
+		w.Sleep(state.LAN.Lease / 2)
+		resume := voter.Suspend()
+		w.Sleep(time.Second)
+		resume()
+		w.expectExcusedForOneLease(voter)
+	})
+}
+
+// A new voter is excused only if a successor fails right after the promotion, and then for one lease.
+func TestMisgrantNeedsAFailedSuccessor(t *testing.T) {
+	// promote returns when the learner has just become a voter.
+	promote := func(w *World) (voter, successor *Host) {
+		voter, leader := w.learner(), w.Leader()
+		w.Move("g1", leader)
+		w.Sleep(placementTime)
+		w.promote(voter)
+		w.Within(time.Second, "the promotion is committed", func() bool { return leader.Node().RunningMember().View().Votes(voter.Name) })
+		w.Sleep(checkInterval)
+		return voter, w.Hosts(leader, voter)[0]
+	}
+	fourHosts := Setup{Hosts: 4, Groups: 1}
+	t.Run("a successor fails at once", func(t *testing.T) {
+		Play(t, fourHosts, func(w *World) {
+			voter, successor := promote(w)
+			successor.PowerOff()
+			w.expectExcusedForOneLease(voter)
+		})
+	})
+	for name, fault := range map[string]func(w *World, successor *Host){
+		"a successor fails later": func(w *World, successor *Host) {
+			w.Sleep(state.LAN.Renew + handoverTime)
+			successor.PowerOff()
+		},
+		"the fault is of another kind": func(w *World, successor *Host) { w.BlockNewConnections(successor) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, fourHosts, func(w *World) {
+				voter, successor := promote(w)
+				fault(w, successor)
+				w.Sleep(2 * checkInterval)
+				if !mayGrant(voter) {
+					w.Fail("%s is excused from granting", voter.Name)
+				}
+			})
+		})
+	}
+}
+
+// expectExcusedForOneLease fails the scenario unless the availability check does without a voter's grants for about one lease.
+func (w *World) expectExcusedForOneLease(voter *Host) {
+	w.Sleep(state.LAN.Lease)
+	if mayGrant(voter) {
+		w.Fail("%s is not excused from granting", voter.Name)
+	}
+	w.Within(state.LAN.Renew, "the exception for "+voter.Name+" ends", func() bool { return mayGrant(voter) })
 }
 
 // A failover that takes a tenth longer than the lease is reported.
@@ -331,6 +449,40 @@ func useRareCheck(w *World, weight int) *Host {
 	w.applyWithCheck(w.Holder("g1"), g, rarely)
 	w.Sleep(recoveryTime)
 	return w.Holder("g1")
+}
+
+// useProbes lets the hosts probe the service network for g1.
+func useProbes(w *World) {
+	g := groupsOf(w.setup)[0]
+	g.Probe = true
+	w.apply(w.awaitLeader(), g)
+	w.Sleep(time.Second)
+}
+
+// useBlockingPrepare gives g1 a prepare script that runs until finish is called.
+func useBlockingPrepare(w *World) (finish func()) {
+	finished := make(chan struct{})
+	w.Install("/prepare", func(ctx context.Context, _ *Host) error {
+		select {
+		case <-finished:
+		case <-ctx.Done():
+		}
+		return ctx.Err()
+	})
+	g := groupsOf(w.setup)[0]
+	g.Prepare = &state.Hook{Path: "/prepare", Timeout: time.Minute}
+	w.apply(w.Holder("g1"), g)
+	w.Sleep(time.Second)
+	return func() { close(finished) }
+}
+
+// blink removes a host's addresses for an instant, as a defect would.
+func (w *World) blink(h *Host) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	addresses := h.addresses
+	w.change(h, func() { h.addresses = nil })
+	w.change(h, func() { h.addresses = addresses })
 }
 
 func (w *World) setBlackout() {

@@ -69,8 +69,9 @@ type hostHistory struct {
 	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
 
 	nonVoterAt time.Time // the node was not among the committed voters
-	// misgrantedAt is when a fault last came so soon after the node's promotion that a successor may have failed with a grant
-	// that it had not yet given back to the holder.
+	// claimants are the successors that the node reaches, while it is so new a voter that the holders may not have asked it
+	// for their grants yet. misgrantedAt is when it last lost one of them.
+	claimants    []*Host
 	misgrantedAt time.Time
 
 	behindSince time.Time // since when the node and the log have disagreed about a group; zero while they agree
@@ -103,18 +104,7 @@ func (w *World) fault(change func(), format string, args ...any) {
 	change()
 	w.history.lastFault = time.Now()
 	w.allowFailover()
-	w.noteMisgrants()
 	w.sampleFaults()
-}
-
-// noteMisgrants records a fault for the voters that the holders may not have asked for their grants yet. The caller holds mu.
-func (w *World) noteMisgrants() {
-	for _, h := range w.hosts {
-		isVoter := w.history.view != nil && w.history.view.Votes(h.Name)
-		if isVoter && time.Since(h.faults.nonVoterAt) <= w.history.view.Profile.Renew+w.margin() {
-			h.faults.misgrantedAt = time.Now()
-		}
-	}
 }
 
 // allowFailover gives the groups whose holder has just been disturbed the time for one failover. The caller holds mu.
@@ -145,6 +135,9 @@ func (w *World) sampleFaults() {
 	w.sampleQuality(now)
 	for _, h := range w.hosts {
 		h.sampleFaults(now)
+	}
+	for _, h := range w.hosts {
+		h.sampleClaimants(now)
 	}
 	clear(w.history.voterExcuses)
 	clear(w.history.leaseExcuses)
@@ -201,6 +194,13 @@ func (w *World) sampleView() {
 	}
 }
 
+// isFailingOverSince reports whether a failover that was due after a time is still incomplete.
+func (w *World) isFailingOverSince(since time.Time) bool {
+	dueAt := w.history.leasesExpireAt
+	isDown := func(ip netip.Addr) bool { return w.history.view.GroupOf(ip) != nil && w.serverOf(ip) == nil }
+	return dueAt.After(time.Now()) || (dueAt.After(since) && slices.ContainsFunc(w.addresses(), isDown))
+}
+
 // isUndisturbed reports whether all hosts are up and connected to each other.
 func (w *World) isUndisturbed() bool {
 	return !slices.ContainsFunc(w.hosts, func(h *Host) bool { return time.Since(w.apartAt(h, w.Hosts(h))) <= checkInterval })
@@ -242,8 +242,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	history.hasSavedGrants = history.hasSavedGrants || status.registered
 	// The return of a daemon ends a fault. A clean restart alone costs nothing, but it can prolong a failover that another
 	// fault causes: the new process keeps the grants of its predecessor for one more lease.
-	missedAFailover := h.world.history.leasesExpireAt.After(history.ranAt)
-	if hasStarted && (hadFailed || missedAFailover || h.world.isAnotherHostDisturbed(h)) {
+	if hasStarted && (hadFailed || h.world.isFailingOverSince(history.ranAt) || h.world.isAnotherHostDisturbed(h)) {
 		h.world.allowFailover()
 	}
 	mark(&history.ranAt, status.member != nil)
@@ -298,13 +297,46 @@ func (h *Host) sampleFaults(now time.Time) {
 	h.sampleClocks(now)
 }
 
+// sampleClaimants records when a new voter loses a successor, which may have failed with a grant that it had not yet given
+// back to the holder. The histories of all hosts must be up to date.
+func (h *Host) sampleClaimants(now time.Time) {
+	w := h.world
+	view := w.history.view
+	history := &h.faults
+	before := history.claimants
+	history.claimants = nil
+	if !view.Votes(h.Name) || now.Sub(history.nonVoterAt) > view.Profile.Renew+w.margin() {
+		return
+	}
+	isApart := func(other *Host) bool { return !w.apartAt(other, []*Host{h}).Before(now) }
+	if slices.ContainsFunc(before, isApart) {
+		history.misgrantedAt = now
+	}
+	for _, other := range w.Hosts(h) {
+		if isSuccessor(view, other) && !isApart(other) {
+			history.claimants = append(history.claimants, other)
+		}
+	}
+}
+
+// isSuccessor reports whether a host is in line for some group that it does not hold.
+func isSuccessor(view *state.State, h *Host) bool {
+	for _, assignment := range view.Assignments {
+		if assignment.Place(h.Name) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // sampleRemovals allows a failover when a voter that lags behind learns of the removal of a host that is still active. The
 // removal takes effect only then.
 func (h *Host) sampleRemovals(status memberStatus) {
 	w := h.world
 	before := h.faults.view
 	h.faults.view = status.view
-	if before == nil || before == status.view || !w.history.view.Votes(h.Name) {
+	hasAdvanced := before != nil && status.view.Index > before.Index // After a restart, the view goes back.
+	if !hasAdvanced || !w.history.view.Votes(h.Name) {
 		return
 	}
 	for _, other := range w.Hosts(h) {

@@ -21,7 +21,7 @@ type helloSocket struct {
 
 // cabled reports whether a and b are two different hosts that are both plugged into the service network.
 func cabled(a, b *Host) bool {
-	return a != b && a.unplugged == 0 && b.unplugged == 0
+	return a != b && (a.unplugged+b.unplugged == 0 || a.world.blindProbes)
 }
 
 // heavyLoss is the share of lost packets from which nine requests in a row may get no reply.

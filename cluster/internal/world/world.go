@@ -39,8 +39,9 @@ type World struct {
 	history faultHistory
 	groups  map[netip.Addr]*groupHistory
 	stats   availabilityStats
-	// blackout hides all addresses from clients, as a defect would. Only the tests of the availability check set it.
-	blackout bool
+	// blackout hides all addresses from clients, and blindProbes hides failed switch ports from the daemons, as a defect
+	// would. Only the tests of the availability check set them.
+	blackout, blindProbes bool
 
 	safetyOnly  bool                                 // availability is not judged
 	hijacked    chan struct{}                        // is closed by Hijack
