@@ -242,7 +242,8 @@ func (c *Core) openMembership() {
 	c.mux.ServeTickets(membership.NewTokenServer(c.Log, c.Proposer, c.Signer, c.Keyring).Serve)
 	self := c.options.Node(c.Self.DataDirID)
 	self.Wanted = state.Role(c.Identity.Role)
-	// A node that replaces its former self gets the log before it is admitted, because the leader takes it for that one.
+	// Having a log normally proves that a node has been admitted. That is not so if it replaces a damaged data directory:
+	// the leader sends the log to the member's address at once, and admits the new directory only later.
 	isJoining := c.initProfile == nil && (!c.hadState || c.Identity.Replaces != "")
 	c.Joiner = membership.NewJoiner(membership.JoinerOptions{
 		Request: membership.AdmissionRequest{

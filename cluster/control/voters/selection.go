@@ -103,11 +103,11 @@ func (s *Selection) observeMembers(view *state.State, now promise.Instant) {
 	}
 }
 
-// mayChangeVoters reports whether a change of the voters is safe now, and would not interrupt a holder. The first response
-// of a voter in its startup wait would make a holder drop what the former voters had granted.
+// mayChangeVoters reports whether a change of the voters is safe now, and would not interrupt a holder.
 //
-// The leader does not wait for a voter that is leaving or that it cannot reach. Such a voter may never end its wait, and the
-// change may be what gets rid of it.
+// After a change, a holder relies on the grants of the former voters only until the new ones respond. A voter in its startup
+// wait responds but grants nothing, so the leader lets every such wait end first. The exceptions are a voter that is leaving
+// and one that the leader cannot reach: their wait may never end, and the change may be the one that removes them.
 func (s *Selection) mayChangeVoters(cluster health.Cluster) bool {
 	for _, name := range cluster.State.Voters.Names {
 		node := cluster.State.Nodes[name]
@@ -215,7 +215,7 @@ func (s *Selection) members(cluster health.Cluster, servers map[string]state.Rol
 			m.Live = m.Live || (node.Leaving && s.isReachable(cluster, name))
 		}
 		isCaughtUp := report.Applied >= view.Voters.Index
-		m.Ready = node.Live() && isCaughtUp && isPastStartupWait(cluster, name) && s.Raft.Reaches(name)
+		m.Ready = node.Live() && isCaughtUp && isPastStartupWait(cluster, name) && s.isReachable(cluster, name)
 		since, absent := s.absentSince[name]
 		m.Dead = absent && cluster.Now.Sub(since) >= view.Voting.ReplaceDelay()
 		members = append(members, m)
