@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/e2e/need"
 )
 
@@ -180,18 +181,30 @@ func TestTwoAutomaticRejoins(t *testing.T) {
 	})
 }
 
-// A rejoin that is complete does not let the host come back after it has been removed.
+// A host that has been admitted again does not come back after its removal, even if it never learned of the admission.
 func TestRemovalAfterAutomaticRejoin(t *testing.T) {
-	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		leader, _, voter := roles(w)
-		damageVoterFile(voter)
-		w.Sleep(30 * time.Second)
-		voter.PowerOff()
-		mustCall(leader, api.RemoveRequest{Node: voter.Name, Force: true})
-		voter.Start()
-		w.Sleep(30 * time.Second)
-		if nodeStatus(leader, voter).Name != "" {
-			w.Fail("%s is a member again", voter.Name)
-		}
-	})
+	for _, runsFor := range []time.Duration{0, 30 * time.Second} {
+		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+			leader, _, voter := roles(w)
+			entry := func() *state.Node { return leader.Node().RunningMember().View().Nodes[voter.Name] }
+			damaged := entry().DataDirID
+			damageVoterFile(voter)
+			w.Within(settleTimeout, "the admission is in the host's own log", func() bool {
+				member := voter.Node().RunningMember()
+				if member == nil || member.Self.DataDirID == damaged {
+					return false
+				}
+				latest, _, err := member.Raft.StateAtLogEnd()
+				return err == nil && member.Me(latest) != nil
+			})
+			w.Sleep(runsFor)
+			voter.PowerOff()
+			mustCall(leader, api.RemoveRequest{Node: voter.Name, Force: true})
+			voter.Start()
+			w.Sleep(30 * time.Second)
+			if entry() != nil {
+				w.Fail("%s, which ran for %v after its admission, is a member again", voter.Name, runsFor)
+			}
+		})
+	}
 }

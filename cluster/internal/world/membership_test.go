@@ -296,11 +296,18 @@ func TestLastLearnerIsDemotedAfterAJoin(t *testing.T) {
 		w.Within(settleTimeout, "b leads", func() bool { return w.Leader() == b })
 		a.Wipe()
 		a.Start()
-		w.joinWith(a, w.token(b))
-		if role := nodeStatus(a, a).Role; role != "voter" {
-			w.Fail("a has joined as a %s", role)
+		joined := w.inBackground(func() {
+			w.joinWith(a, w.token(b))
+			if role := nodeStatus(a, a).Role; role != "voter" {
+				w.Fail("a has joined as a %s", role)
+			}
+		})
+		view := witness.Node().RunningMember().View
+		w.Within(settleTimeout, "b is a learner", func() bool { return !view().Votes(b.Name) })
+		if !view().Votes(a.Name) {
+			w.Fail("the witness is the only voter")
 		}
-		w.Within(settleTimeout, "b is a learner", func() bool { return nodeStatus(witness, b).Role == "learner" })
+		<-joined
 	})
 }
 
