@@ -71,6 +71,15 @@ func newBenchmarkSettings(bin string) benchmarkSettings {
 	}
 }
 
+// oneAtATime returns a batch for each setting, so that no setting competes with another for the CPUs.
+func oneAtATime(settings []setting, jobs ...job) []batch {
+	var batches []batch
+	for _, s := range settings {
+		batches = append(batches, batch{settings: []setting{s}, jobs: jobs})
+	}
+	return batches
+}
+
 // runBenchmark measures all sections and replaces docs/benchmarks.md.
 func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error {
 	flags := flag.NewFlagSet("bench benchmark", flag.ContinueOnError)
@@ -91,23 +100,15 @@ func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error 
 	r.results.ProbeInterval = 2 * time.Millisecond
 
 	settings := newBenchmarkSettings(bin)
-	scaleJobs := append([]job{r.idleJob()}, r.trialJobs([]fault{cableCut}, min(*runs, 5))...)
-	batches := []batch{
-		{settings: settings.failover, jobs: r.trialJobs(benchmarkedFaults, *runs), timeLimit: failoverTimeLimit},
-	}
-	for _, s := range append(slices.Clone(settings.failover), settings.witness) {
-		batches = append(batches, batch{settings: []setting{s}, jobs: []job{r.idleJob()}})
-	}
-	for _, s := range settings.scale {
-		batches = append(batches, batch{settings: []setting{s}, jobs: scaleJobs})
-	}
-	for _, s := range settings.crowd {
-		batches = append(batches, batch{settings: []setting{s}, jobs: r.trialJobs(crowdedFaults, min(*runs, 5))})
-	}
+	fewRuns := min(*runs, 5)
+	batches := slices.Concat(
+		[]batch{{settings: settings.failover, jobs: r.trialJobs(benchmarkedFaults, *runs), timeLimit: failoverTimeLimit}},
+		oneAtATime(slices.Concat(settings.failover, []setting{settings.witness}), r.idleJob()),
+		oneAtATime(settings.scale, append([]job{r.idleJob()}, r.trialJobs([]fault{cableCut}, fewRuns)...)...),
+		oneAtATime(settings.crowd, r.trialJobs(crowdedFaults, fewRuns)...),
+	)
 	for _, addresses := range slices.Repeat(addressCounts, min(*runs, massFailoverRuns)) {
-		for _, s := range massFailoverSettings(bin, addresses) {
-			batches = append(batches, batch{settings: []setting{s}, jobs: []job{r.massFailoverJob(addresses)}})
-		}
+		batches = append(batches, oneAtATime(massFailoverSettings(bin, addresses), r.massFailoverJob(addresses))...)
 	}
 	for _, b := range batches {
 		if err := r.run(ctx, b); err != nil {
