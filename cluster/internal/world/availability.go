@@ -46,12 +46,14 @@ type groupHistory struct {
 
 	generation   uint64
 	reassignedAt time.Time
-	// targetFailedAt is when the log last named a new holder that could not take the group.
-	targetFailedAt time.Time
+	// targetFailedAt is when the leader could know that the log names a holder that cannot take the group.
+	targetFailedAt  time.Time
+	hasFailedTarget bool
 
-	occupiedAt time.Time // a host outside the cluster had the address
-	probedAt   time.Time // a conflict probe began
-	hookRanAt  time.Time // a prepare or release script was running
+	occupiedAt  time.Time // a host outside the cluster had the address
+	probedAt    time.Time // a conflict probe began, for a reason
+	unclaimedAt time.Time // the group was down under an exception that can make the voters forget its holder
+	hookRanAt   time.Time // a prepare or release script was running
 	// isProbeUnreported is set while the host that probed last has had no quorum to tell of the result.
 	isProbeUnreported bool
 
@@ -70,6 +72,7 @@ type placeHistory struct {
 	outOfLineAt   time.Time
 	firstInLineAt time.Time // the host served the group, or no running host was ahead of it among the successors
 	assignment    *state.Assignment
+	probedAt      time.Time
 
 	prepareFailures int // in a row
 	backsOffUntil   time.Time
@@ -153,6 +156,17 @@ func (w *World) recordPrepare(h *Host, ip netip.Addr, succeeded bool) {
 	own.prepareFailures++
 }
 
+// recordProbe records that a host begins a conflict probe. Only the first probe after each reason for one excuses downtime.
+// The caller holds mu.
+func (w *World) recordProbe(h *Host, ip netip.Addr) {
+	g := w.groupHistory(ip)
+	own := g.hosts[h]
+	if !own.probedAt.After(latest(g.servedAt, g.changedAt, g.occupiedAt, g.unclaimedAt, w.history.lastFault)) {
+		g.probedAt = time.Now()
+	}
+	own.probedAt = time.Now()
+}
+
 // checkAvailability evaluates the rules once. It returns false when the world has ended or failed.
 func (w *World) checkAvailability(takeSample bool) bool {
 	w.mu.Lock()
@@ -219,16 +233,26 @@ func (w *World) followGroup(g *groupHistory) {
 	if assignment.Generation != g.generation {
 		g.generation = assignment.Generation
 		g.reassignedAt = now
+		g.hasFailedTarget = false
 	}
-	isMoving := g.holder != nil && assignment.Holder != "" && assignment.Holder != g.holder.Name
-	if isMoving && w.hostExcuse(w.Host(assignment.Holder), g).until.Sub(now) > placementTime {
-		g.targetFailedAt = now
-	}
+	w.followTarget(g, assignment)
 	for _, h := range w.hosts {
 		w.followPlace(h, g)
 		if h.runsHookFor(g.address) && !isReleaseOverdue(h, g) {
 			g.hookRanAt = now
 		}
+	}
+}
+
+// followTarget records the failure of an assigned holder that does not serve the group. The leader has to wait for that
+// node's lease, which a restart-hold extends.
+func (w *World) followTarget(g *groupHistory, assignment *state.Assignment) {
+	now := time.Now()
+	hadFailed := g.hasFailedTarget
+	isMoving := g.holder != nil && assignment.Holder != "" && assignment.Holder != g.holder.Name
+	g.hasFailedTarget = isMoving && w.hostExcuse(w.Host(assignment.Holder), g).until.Sub(now) > placementTime
+	if g.hasFailedTarget && !hadFailed {
+		g.targetFailedAt = latest(now.Add(w.failoverTime()), w.restartHoldEnd(w.Host(assignment.Holder)))
 	}
 }
 
@@ -345,6 +369,10 @@ func (w *World) checkOutage(g *groupHistory) {
 		}
 		g.excused = excuse{current.exception, now}
 		g.wasExcused = true
+		isProbing := current == newAddress.after(g.probedAt, probeTime)
+		if !isProbing && current.exception != runningHooks && current.exception != firewallReload {
+			g.unclaimedAt = now
+		}
 	}
 
 	ordinaryEnd := latest(g.servedAt.Add(w.margin()), w.history.leasesExpireAt)
@@ -404,7 +432,7 @@ func (w *World) aloneAt(h *Host) time.Time {
 func (w *World) replacementFor(g *groupHistory, byPriority bool) *Host {
 	holder := g.holder
 	postponed := longest(
-		paused.after(latestOf(w.hosts, func(f *hostHistory) time.Time { return f.pausedAt }), placementTime),
+		paused.after(latest(w.history.pausedAt, holder.faults.pausedAt), placementTime),
 		firewallReload.after(holder.faults.reloadingAt, w.margin()),
 	)
 	if postponed.applies() {

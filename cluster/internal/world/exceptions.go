@@ -93,7 +93,7 @@ func (w *World) excuseFor(g *groupHistory) excuse {
 			blocked = longest(blocked, firewallReload.after(h.faults.reloadingAt, 0))
 		}
 	}
-	if g.wasExcused || g.isProbeUnreported { // The voters know of no holder, so the address is probed like a new one.
+	if g.unclaimedAt.After(g.servedAt) || g.isProbeUnreported { // The voters know of no holder, so the address is probed like a new one.
 		blocked = longest(blocked, newAddress.after(g.probedAt, probeTime))
 	}
 	return longest(w.attribute(first), blocked)
@@ -261,8 +261,13 @@ func (w *World) quorumExcuse(h *Host) excuse {
 
 // apartAt returns when a host last could not exchange renewals with all voters of a quorum.
 func (w *World) apartAt(h *Host, quorum []*Host) time.Time {
+	return latest(w.disconnectedAt(h, quorum), h.faults.lapsedAt)
+}
+
+// disconnectedAt is like apartAt, but ignores lost and late packets.
+func (w *World) disconnectedAt(h *Host, quorum []*Host) time.Time {
 	downAt := latestOf(append(quorum, h), func(f *hostHistory) time.Time { return f.downAt })
-	return latest(downAt, w.cutAt(h, quorum), h.faults.lapsedAt)
+	return latest(downAt, w.cutAt(h, quorum))
 }
 
 // voterExcuse returns until when a voter that is running and reachable may grant nothing.

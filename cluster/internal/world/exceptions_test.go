@@ -225,6 +225,17 @@ func TestNoExceptionApplies(t *testing.T) {
 		"a follower with a slow disk": func(w *World) {
 			w.Hosts(w.Holder("g1"), w.awaitLeader())[0].SlowDisk(25 * time.Millisecond)
 		},
+		"an isolated standby on lossy links": func(w *World) {
+			w.Degrade(LinkQuality{Loss: 0.0001, Delay: healthyLink.Delay})
+			w.Isolate(w.Hosts(w.Holder("g1"), w.awaitLeader())[0])
+		},
+		"a standby that has missed the end of a pause": func(w *World) {
+			leader, _, third := roles(w)
+			mustCall(leader, api.PauseRequest{On: true})
+			w.Sleep(state.LAN.Renew)
+			w.Isolate(third)
+			mustCall(leader, api.PauseRequest{})
+		},
 		"a standby that is down": func(w *World) { w.Hosts(w.Holder("g1"), w.awaitLeader())[0].PowerOff() },
 		"another node's restart-hold": func(w *World) {
 			restartHold(w, lastInLine(w), time.Minute)
@@ -361,6 +372,21 @@ func TestSuspensionRestartsStartupWaitOnce(t *testing.T) {
 	})
 }
 
+// A voter that has ended its startup wait does not wait again after a restart, however long the leases are by then.
+func TestStartupWaitDoesNotReturn(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		_, _, voter := roles(w)
+		voter.PowerOff()
+		voter.Start()
+		w.Sleep(5 * time.Second)
+		restartHold(w, voter, 20*time.Second)
+		voter.Stop()
+		voter.Start()
+		w.Sleep(checkInterval)
+		w.Within(placementTime, "the exception for "+voter.Name+" ends", func() bool { return mayGrant(voter) })
+	})
+}
+
 // A new voter is excused only if a successor fails right after the promotion, and then for one lease.
 func TestMisgrantNeedsAFailedSuccessor(t *testing.T) {
 	// promote returns when the learner has just become a voter.
@@ -416,6 +442,29 @@ func TestSlowFailoverIsReported(t *testing.T) {
 		w.Holder("g1").PowerOff()
 		w.setBlackout()
 		w.expectReport("has been down for", state.LAN.Lease*112/100)
+	})
+}
+
+// A restart-hold that has ended excuses nothing.
+func TestSlowFailoverAfterRestartHoldIsReported(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		_, holder, _ := roles(w)
+		restartHold(w, holder, 5*time.Second)
+		w.Sleep(6 * time.Second)
+		holder.PowerOff()
+		w.setBlackout()
+		w.expectReport("has been down for", state.LAN.Lease*112/100)
+	})
+}
+
+// A partition on lossy links does not excuse the side that has a quorum.
+func TestSlowFailoverOnLossyLinksIsReported(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		_, holder, _ := roles(w)
+		w.Degrade(LinkQuality{Loss: 0.0001, Delay: healthyLink.Delay})
+		w.Isolate(holder)
+		w.setBlackout()
+		w.expectReport("has been down for", 2*failover)
 	})
 }
 

@@ -27,6 +27,7 @@ type faultHistory struct {
 	worstQuality LinkQuality
 	degradedAt   time.Time
 	heavyLossAt  time.Time
+	pausedAt     time.Time // by the committed state
 
 	// These cache results until the next sample. Computing them each time would take most of the simulator's time.
 	voterExcuses map[*Host]excuse
@@ -62,6 +63,7 @@ type hostHistory struct {
 	amnesiaAt      time.Time     // the voter lost track of its grants, by a boot, a suspension or a recovery
 	waitsUntil     time.Time     // the end of the longest lease that the voter may have granted before that
 	waitsFor       time.Duration // the length of that lease
+	hadWaitedAt    time.Time     // the voter was registered, and past that wait
 	unregisteredAt time.Time     // the node's own log did not name its process
 	hasSavedGrants bool          // a process of this boot has registered, and so leaves its grants to the next one
 
@@ -91,6 +93,8 @@ type hostHistory struct {
 // holdPeriod is the time for which the log permits a node an extended lease.
 type holdPeriod struct {
 	from, to time.Time
+	index    uint64        // of the command that began it
+	left     time.Duration // by the node's own clock
 	// stoodStill is for how long the virtual machine of some voter was paused in that time. Its grants last that much longer.
 	stoodStill time.Duration
 }
@@ -131,6 +135,9 @@ func (w *World) sampleFaults() {
 		if faults > 0 {
 			w.history.cutAt[route] = now
 		}
+	}
+	if w.history.view.Paused != nil {
+		w.history.pausedAt = now
 	}
 	w.sampleQuality(now)
 	for _, h := range w.hosts {
@@ -217,7 +224,9 @@ func (w *World) isAnotherHostDisturbed(h *Host) bool {
 // handed over its groups as `vipctl leave` does. The voters ignore it from then on, so its lease has to expire.
 func removesWithoutHandover(before, after *state.State, h *Host) bool {
 	isMember := func(entry *state.Node) bool { return entry != nil && !entry.Leaving }
-	return isMember(before.Nodes[h.Name]) && !isMember(after.Nodes[h.Name]) && !h.memberStatus().stopping
+	// The status may be older than a whole leave.
+	handsOver := h.memberStatus().stopping || (h.process != nil && h.process.leaveRequests.Load() > 0)
+	return isMember(before.Nodes[h.Name]) && !isMember(after.Nodes[h.Name]) && !handsOver
 }
 
 func (h *Host) sampleFaults(now time.Time) {
@@ -292,7 +301,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.filteredAt, h.vipsFiltered > 0 || h.world.blackout)
 	mark(&history.portUpAt, h.unplugged == 0)
 	if entry != nil && entry.ExtendedLease != 0 {
-		history.extendRestartHold(now, entry.ExtendedLease, isUp)
+		h.sampleRestartHold(now, entry)
 	}
 	h.sampleClocks(now)
 }
@@ -370,7 +379,11 @@ func (h *Host) sampleStartupWait(status memberStatus) {
 	if history.amnesiaAt.After(history.waitsUntil) || history.startedAt.After(history.sampledAt) {
 		history.waitsFor = 0
 	}
-	if time.Since(latest(history.unregisteredAt, history.amnesiaAt)) <= 2*statusInterval {
+	isDeciding := time.Since(latest(history.unregisteredAt, history.amnesiaAt)) <= 2*statusInterval
+	if !isDeciding && time.Now().After(history.waitsUntil) {
+		history.hadWaitedAt = time.Now()
+	}
+	if isDeciding && !history.hadWaitedAt.After(history.amnesiaAt) {
 		// The node may pass through the newest state between two readings of its status.
 		history.waitsFor = max(history.waitsFor, status.maxLease, h.world.history.view.MaxLeaseInUse())
 		history.waitsUntil = latest(history.waitsUntil, history.amnesiaAt.Add(h.world.grantTime(history.waitsFor)))
@@ -411,14 +424,24 @@ func (h *Host) sampleAssignments(now time.Time, status memberStatus) {
 	}
 }
 
-// extendRestartHold records that the log permits the node an extended lease. A node that is down renews nothing, so
-// its restart-hold no longer grows.
-func (h *hostHistory) extendRestartHold(now time.Time, lease time.Duration, isUp bool) {
-	switch {
-	case h.restartHold.to.Before(now.Add(-lease)):
-		h.restartHold = holdPeriod{from: now, to: now.Add(lease)}
-	case isUp:
-		h.restartHold.to = latest(h.restartHold.to, now.Add(lease))
+// sampleRestartHold records that the log permits the node an extended lease. The hold ends by the node's own clock, so a
+// node that has been paused asks for the rest of it afterwards.
+func (h *Host) sampleRestartHold(now time.Time, entry *state.Node) {
+	hold := &h.faults.restartHold
+	if entry.ExtendedAt != hold.index {
+		if h.world.restartHoldEnd(h).Before(now) {
+			*hold = holdPeriod{from: now}
+		}
+		hold.index = entry.ExtendedAt
+		hold.left = entry.ExtendedLease
+		hold.to = latest(hold.to, now.Add(hold.left))
+		return
+	}
+	if !h.isPaused() {
+		hold.left -= min(now.Sub(h.faults.sampledAt), checkInterval)
+	}
+	if h.faults.isUp && hold.left > 0 {
+		hold.to = latest(hold.to, now.Add(hold.left))
 	}
 }
 
@@ -453,13 +476,14 @@ func (w *World) noteLostDatagram(from, to netip.Addr) {
 }
 
 // linksHaveCostALease reports whether the links have just lost or delayed enough of a host's datagrams for its fence to close
-// between two renewals. The caller holds mu.
+// between two renewals, although it is connected to a quorum. The caller holds mu.
 func (w *World) linksHaveCostALease(h *Host) bool {
 	profile := w.history.view.Profile
 	isOld := func(at time.Time) bool { return time.Since(at) > w.longestOrdinaryLease() }
 	h.faults.lostDatagrams = slices.DeleteFunc(h.faults.lostDatagrams, isOld)
 	longestGap := time.Duration(1+len(h.faults.lostDatagrams))*profile.Renew + 2*w.slowestDelay()
-	return longestGap > profile.Lease*3/4
+	isConnectedTo := func(quorum []*Host) bool { return time.Since(w.disconnectedAt(h, quorum)) > checkInterval }
+	return longestGap > profile.Lease*3/4 && slices.ContainsFunc(w.history.quorums, isConnectedTo)
 }
 
 // cutAt returns when a host was last cut off from one of others, in either direction. The caller holds mu.

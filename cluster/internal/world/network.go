@@ -3,6 +3,7 @@ package world
 import (
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -57,15 +58,16 @@ func newNetwork(w *World, seed uint64) *network {
 
 // delay returns the delay of a packet, or false if the packet is lost.
 func (n *network) delay(from, to netip.Addr) (time.Duration, bool) {
-	for _, h := range n.world.hosts {
-		if !h.on && (h.ip == from || h.ip == to) {
-			return 0, false
-		}
-	}
-	if n.cuts[route{from, to}] > 0 || n.rand.Float64() < n.quality.Loss {
+	if !n.isConnected(from, to) || n.rand.Float64() < n.quality.Loss {
 		return 0, false
 	}
 	return 100*time.Microsecond + rand.N(n.quality.Delay) + n.delays[route{from, to}], true
+}
+
+// isConnected reports whether a route is not cut, and the hosts at both ends are on.
+func (n *network) isConnected(from, to netip.Addr) bool {
+	isOff := func(h *Host) bool { return !h.on && (h.ip == from || h.ip == to) }
+	return n.cuts[route{from, to}] == 0 && !slices.ContainsFunc(n.world.hosts, isOff)
 }
 
 // roundTrip is like delay, but for a TCP segment and its acknowledgement.

@@ -40,6 +40,10 @@ func callWithin[Out any](timeout time.Duration, h *Host, request api.Request[Out
 
 	text, _ := json.Marshal(request) // The verbs of package fmt would print pointers, which differ between runs.
 	w.note("vipctl on %s: %T%.200s", h.Name, request, text)
+	if _, isLeave := any(request).(api.LeaveRequest); isLeave {
+		p.leaveRequests.Add(1)
+		defer p.leaveRequests.Add(-1)
+	}
 	result, err := api.Call(ctx, p.node, request)
 	w.mu.Lock()
 	dead := p.dead

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"vipd/bond"
 	"vipd/cluster"
@@ -34,8 +35,9 @@ type process struct {
 	helper        *helper
 
 	// A request of vipctl runs in the caller's goroutine, but must not outlive the process.
-	serving  context.Context
-	requests sync.WaitGroup
+	serving       context.Context
+	requests      sync.WaitGroup
+	leaveRequests atomic.Int32 // how many of those are requests to leave the cluster
 }
 
 // start starts the daemon with the data on the host's disk. It returns when the daemon is ready or has failed.

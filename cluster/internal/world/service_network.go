@@ -97,7 +97,7 @@ func (k processKernel) Probe(
 	w.mu.Lock()
 	for _, ip := range ips {
 		w.network.probedAt[conflictProbe{k.host, ip}] = began
-		w.groupHistory(ip).probedAt = began
+		w.recordProbe(k.host, ip)
 	}
 	w.mu.Unlock()
 	select {

@@ -117,7 +117,7 @@ func (n *network) send(p packet, to netip.AddrPort) {
 	for range copies {
 		if delay, ok := n.delay(p.from.Addr(), to.Addr()); ok {
 			time.AfterFunc(delay, func() { n.arrive(p, to) })
-		} else if n.quality.Loss > 0 {
+		} else if n.isConnected(p.from.Addr(), to.Addr()) {
 			n.world.noteLostDatagram(p.from.Addr(), to.Addr())
 		}
 	}
