@@ -7,20 +7,21 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 // fakeNode is a node whose lease loop last ran as long ago as the test specifies.
-type fakeNode struct{ idle atomic.Int64 }
+type fakeNode struct{ idle time.Duration }
 
-func (p *fakeNode) SinceLastTick() time.Duration { return time.Duration(p.idle.Load()) }
-func (p *fakeNode) Describe() string             { return "here" }
+func (p fakeNode) SinceLastTick() time.Duration { return p.idle }
+func (p fakeNode) Describe() string             { return "here" }
 
-// listen receives the messages to the service manager.
+// listen receives the messages to the service manager. The sender blocks when about ten of them are unread
+// (net.unix.max_dgram_qlen).
 func listen(t *testing.T) *net.UnixConn {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "notify")
@@ -49,41 +50,19 @@ func TestLastStatus(t *testing.T) {
 	}
 }
 
-// The watchdog is notified only while the lease loop runs.
+// The watchdog is notified four times per timeout, and only while the lease loop runs.
 func TestWatchdog(t *testing.T) {
 	conn := listen(t)
-	t.Setenv("WATCHDOG_USEC", "40000")
-	var p fakeNode
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		(&notifier{log: slog.New(slog.DiscardHandler)}).run(ctx, &p)
-	}()
-	receive := func() string {
-		b := make([]byte, 1024)
-		_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
-		n, err := conn.Read(b)
-		if err != nil {
-			t.Fatal(err)
+	t.Setenv("WATCHDOG_USEC", "4000000")
+	for idle, eachSecond := range map[time.Duration]string{0: "WATCHDOG=1" + "STATUS=here", time.Minute: "STATUS=here"} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+			defer cancel()
+			(&notifier{log: slog.New(slog.DiscardHandler)}).run(ctx, fakeNode{idle})
+		})
+		if got, want := drain(conn), strings.Repeat(eachSecond, 3); got != want {
+			t.Errorf("with a lease loop that last ran %v ago: got %q, want %q", idle, got, want)
 		}
-		return string(b[:n])
-	}
-	if got := receive(); got != "WATCHDOG=1" {
-		t.Errorf("first message: got %q", got)
-	}
-	if got := receive(); got != "STATUS=here" {
-		t.Errorf("second message: got %q", got)
-	}
-	p.idle.Store(int64(time.Minute))
-	cancel()
-	<-done
-	drain(conn)
-	ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond) // ten watchdog intervals
-	defer cancel()
-	(&notifier{log: slog.New(slog.DiscardHandler)}).run(ctx, &p)
-	if got := drain(conn); strings.Contains(got, "WATCHDOG") {
-		t.Errorf("a daemon whose lease loop hangs sent %q", got)
 	}
 }
 
