@@ -18,15 +18,17 @@ import (
 	"vipd/cluster/core/mesh"
 	"vipd/cluster/core/progress"
 	"vipd/cluster/core/promise"
+	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/rotation"
 	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
+	"vipd/storage"
 )
 
 var keepRelease = flag.String("keep", "", "save the current message schemas in testdata under this `version`")
 
-// messages are the types that must stay compatible between versions: those that nodes exchange, and the JSON output of
-// vipctl. A method stands for its request and its response.
+// messages are the types that must stay compatible between versions: those that nodes exchange, what a daemon leaves to its
+// successor in a restart-hold, and the JSON output of vipctl. A method stands for its request and its response.
 var messages = map[string]any{
 	"datagram/renew":          promise.RenewMessage{},
 	"datagram/renew/response": promise.RenewResponse{},
@@ -40,12 +42,22 @@ var messages = map[string]any{
 	"join":            (*membership.Admitter).Admit,
 	"membership":      (*membership.Verifier).HandleQuery,
 	"secret":          (*rotation.Rotator).Receive,
+	"rotate":          (*rotation.Rotator).Begin,
+	"abort-rotation":  (*rotation.Rotator).Abort,
+	"propose":         (*proposer.Proposer).Receive,
+	"preflight":       (*Member).Preflight,
+	"drill-hooks":     (*Member).drillHooks,
+	"log-state":       membership.LogState{},
+	"new":             membership.DiscoveryResponse{},
 	"routers":         (*Member).routers,
 	"connections":     (*tickle.Tickler).Receive,
 	"recovery-status": membership.RecoveryStatus{},
 	"token":           membership.TokenRequest{},
 	"token/response":  membership.TokenResponse{},
 	"snapshot":        state.State{},
+
+	"hold":          storage.RestartHold{},
+	"hold/promises": promise.ClientState{},
 
 	"vipctl/status":     api.Status{},
 	"vipctl/why":        api.GroupStatus{},

@@ -39,8 +39,8 @@ type DiscoveryOptions struct {
 	Log     *slog.Logger
 }
 
-// discoveryResponse is the response of a host without a cluster.
-type discoveryResponse struct {
+// DiscoveryResponse is the response of a host without a cluster.
+type DiscoveryResponse struct {
 	Hosts []netip.Addr `json:"hosts"` // as listed in the host's node file
 }
 
@@ -60,8 +60,8 @@ func StartDiscovery(o DiscoveryOptions) (*Discovery, error) {
 	mux := trust.NewMux(listener, credentials, o.Log, trust.CallProtocol)
 	handlers := http.NewServeMux()
 	handlers.HandleFunc("POST /new",
-		trust.HandleCall(func(context.Context, struct{}) (discoveryResponse, error) {
-			return discoveryResponse{o.Hosts}, nil
+		trust.HandleCall(func(context.Context, struct{}) (DiscoveryResponse, error) {
+			return DiscoveryResponse{o.Hosts}, nil
 		}))
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &Discovery{DiscoveryOptions: o, calls: trust.NewCallClient(credentials, ""), cancel: cancel}
@@ -91,14 +91,14 @@ func (d *Discovery) Query(ctx context.Context) map[netip.Addr]DiscoveryResult {
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(d.Hosts), func(host netip.Addr) bool { return host == d.At.Addr() })
 	return maps.Collect(loop.Parallel(others, func(host netip.Addr) DiscoveryResult {
-		var response discoveryResponse
+		var response DiscoveryResponse
 		err := d.calls.Call(ctx, netip.AddrPortFrom(host, d.At.Port()).String(), "new", struct{}{}, &response)
 		return resultOf(response, err, d.At.Port())
 	}))
 }
 
 // resultOf interprets the outcome of a discovery call.
-func resultOf(response discoveryResponse, err error, port uint16) DiscoveryResult {
+func resultOf(response DiscoveryResponse, err error, port uint16) DiscoveryResult {
 	var member *trust.WrongClusterError
 	switch {
 	case errors.As(err, &member):
