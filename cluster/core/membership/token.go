@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"time"
 
 	"vipd/cluster/core/trust"
@@ -74,8 +75,18 @@ func RedeemToken(
 	if refusal != nil {
 		return trust.Token{}, refusal
 	}
-	return trust.Token{}, fmt.Errorf("cannot reach any of the token's members on its cluster port; "+
-		"`vipctl doctor` there checks the firewall: %w", lastErr)
+	remedy := "`vipctl doctor` there checks the firewall"
+	if len(token.Peers) > 0 && isLoopback(token.Peers[0].Address) {
+		remedy = "the node that printed the token listens on a loopback address, so set `listen` in its node file, " +
+			"restart its vipd and print a new token"
+	}
+	return trust.Token{}, fmt.Errorf("cannot reach any of the token's members on its cluster port; %s: %w", remedy, lastErr)
+}
+
+// isLoopback reports whether address is a loopback address with a port.
+func isLoopback(address string) bool {
+	at, err := netip.ParseAddrPort(address)
+	return err == nil && at.Addr().IsLoopback()
 }
 
 // presentToken sends a TokenRequest to one member and returns the response.

@@ -26,8 +26,17 @@ func (h Host) checkPorts(context.Context) (found []Finding) {
 	return found
 }
 
-// checkListen reports a listen address that the host does not have. A daemon that runs reports that itself.
+// checkListen reports a listen address that other hosts cannot reach, or that the host does not have. A daemon that runs
+// reports the latter itself.
 func (h Host) checkListen(context.Context) []Finding {
+	if h.File.Listen.IsLoopback() && h.File.Advertise == "" {
+		return []Finding{{
+			Severity: Note,
+			About:    "node file",
+			Text:     fmt.Sprintf("other hosts cannot reach this node at %s (listen)", h.File.Listen),
+			Remedy:   "before another host joins, set `listen` in the node file to an address on the cluster's network",
+		}}
+	}
 	if !h.File.Listen.IsValid() || h.Status != nil {
 		return nil
 	}
