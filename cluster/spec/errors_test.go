@@ -218,7 +218,7 @@ func TestParseRejects(t *testing.T) {
 				"write the address of the other end of the link, of the same family"},
 		{"peer with a prefix", groupWith("addresses: [{address: 10.0.0.1, peer: 10.0.0.2/32}]"),
 			"f:4: groups[0].addresses[0].peer: 10.0.0.2/32 is not an address: " +
-				"write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
+				"write it as 192.168.1.2 or 2001:db8::2, without a prefix length or port"},
 		{"peer is the address", groupWith("addresses: [{address: 10.0.0.1, peer: 10.0.0.1}]"),
 			"f:4: groups[0].addresses[0].peer: 10.0.0.1 cannot be the peer of 10.0.0.1: " +
 				"write the address of the other end of the link, of the same family"},
@@ -362,7 +362,7 @@ func TestParseRejects(t *testing.T) {
 			"f:5: groups[0].vrrp: no address is left to advertise: remove one from `excluded`"},
 		{"unicast peer with a prefix", vrrpWith("virtual_router_id: 51\nunicast_peers: [10.0.0.7/24]"),
 			"f:7: groups[0].vrrp.unicast_peers[0]: 10.0.0.7/24 is not an address: " +
-				"write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
+				"write it as 192.168.1.2 or 2001:db8::2, without a prefix length or port"},
 		{"peer of the other family", vrrpWith("virtual_router_id: 51\nunicast_peers: ['fe80::1']"),
 			"f:7: groups[0].vrrp.unicast_peers[0]: fe80::1 is not in the address family of the group: " +
 				"use the peer's address in that family"},

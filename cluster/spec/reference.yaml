@@ -1,5 +1,6 @@
 # This example shows every key. Only a group's name, interface and addresses are required.
 # `vipctl get` adds the key revision, with which `vipctl apply` detects changes that were made meanwhile.
+# A specification can have up to 1,000 groups, 4,000 addresses, 128 checks, and 1,024 routes and rules.
 
 # A group is a set of virtual IPs that always stay together on one node, the holder.
 groups:

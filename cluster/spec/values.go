@@ -33,7 +33,7 @@ func parseAddress(text string) (any, error) {
 	ip, err := netip.ParseAddr(text)
 	if err != nil || ip.Zone() != "" {
 		return nil, Problem{Text: Quoted(text) + " is not an address",
-			Remedy: "write it as 192.168.1.2 or fe80::2, without a prefix length or port"}
+			Remedy: "write it as 192.168.1.2 or 2001:db8::2, without a prefix length or port"}
 	}
 	return ip, nil
 }

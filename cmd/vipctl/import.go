@@ -29,7 +29,7 @@ import prints a report to standard error, or to the file of --report. The report
 warnings; read them before you apply the specification. Then it has one line for each directive:
 kept, translated, not needed (with the reason), or unsupported (with what to do). No directive is
 silently omitted. The specification may contain keepalived's password, so only its owner can read
-the file.
+the file of --out.
 
 System commands such as ` + "`pgrep mysql`" +
 			`, and commands that differ between nodes, get wrapper scripts. --scripts DIR writes
@@ -43,7 +43,7 @@ Some groups must not be applied while keepalived is running, because the two wou
 other's adverts and cause split brain. Such groups are commented out, with instructions above them.
 
 If keepalived itself would reject the file, import prints the offending line and exits with 1.`,
-		Example: "  vipctl import /etc/keepalived/keepalived.conf > vips.yaml\n" +
+		Example: "  vipctl import /etc/keepalived/keepalived.conf --out vips.yaml\n" +
 			"  vipctl import --node web1=web1.conf --node web2=web2.conf --out vips.yaml --report report.txt",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -111,7 +111,7 @@ Exit codes: 0 done; 1 refused, failed, or timed out; 2 wrong usage; 3 vipd is no
 func (c *ctl) checkCommandLines(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		if cmd.Args == nil {
-			cmd.Args = cobra.NoArgs
+			cmd.Args = noArguments
 		}
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains([]string{"table", "json", "yaml"}, c.format) {
@@ -124,6 +124,14 @@ func (c *ctl) checkCommandLines(cmd *cobra.Command) {
 	for _, child := range cmd.Commands() {
 		c.checkCommandLines(child)
 	}
+}
+
+// noArguments is like cobra.NoArgs, but does not call an argument an unknown command if cmd has no subcommands.
+func noArguments(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 && !cmd.HasSubCommands() {
+		return fmt.Errorf("unexpected argument %q", args[0])
+	}
+	return cobra.NoArgs(cmd, args)
 }
 
 // client returns a client for this host's daemon. It calls progress with messages about a running request.

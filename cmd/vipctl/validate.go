@@ -35,7 +35,6 @@ status 1 if there is any. It also warns of a check that can never move its group
 validate cannot tell whether the hosts have the interfaces and scripts that the file names. vipctl
 apply --dry-run checks that as well.`,
 		Example: "  vipctl validate -f vips.yaml\n  git show HEAD:vips.yaml | vipctl validate -f -",
-		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			s, err := c.readSpec(file)
 			if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -191,6 +192,10 @@ func checkNodeFile(f flags, stdout io.Writer) error {
 	if _, err := file.Access(); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(stdout, "%s is valid for node %s\n", f.config, file.Node)
+	verdict := "is valid"
+	if _, err := os.Stat(f.config); errors.Is(err, fs.ErrNotExist) {
+		verdict = "does not exist, and the defaults are valid"
+	}
+	_, err = fmt.Fprintf(stdout, "%s %s for node %s\n", f.config, verdict, file.Node)
 	return err
 }

@@ -83,15 +83,15 @@ func TestParseRejectsInvalidFiles(t *testing.T) {
 		{
 			"listen with a port", "listen: 10.0.0.1:7956",
 			"f:1: listen: 10.0.0.1:7956 is not an address: " +
-				"write it as 192.168.1.2 or fe80::2, without a prefix length or port",
+				"write it as 192.168.1.2 or 2001:db8::2, without a prefix length or port",
 		},
 		{
 			"listen with a prefix", "listen: 10.0.0.1/24",
-			"f:1: listen: 10.0.0.1/24 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port",
+			"f:1: listen: 10.0.0.1/24 is not an address: write it as 192.168.1.2 or 2001:db8::2, without a prefix length or port",
 		},
 		{
 			"listen by name", "listen: node1",
-			"f:1: listen: node1 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port",
+			"f:1: listen: node1 is not an address: write it as 192.168.1.2 or 2001:db8::2, without a prefix length or port",
 		},
 		{
 			"listen on the wildcard", "listen: 0.0.0.0",
@@ -116,7 +116,7 @@ func TestParseRejectsInvalidFiles(t *testing.T) {
 		{
 			"listen with a zone", "listen: fe80::1%eth0",
 			"f:1: listen: fe80::1%eth0 is not an address: " +
-				"write it as 192.168.1.2 or fe80::2, without a prefix length or port",
+				"write it as 192.168.1.2 or 2001:db8::2, without a prefix length or port",
 		},
 		{
 			"listen mapped", "listen: ::ffff:10.0.0.1",
