@@ -230,13 +230,24 @@ func (d *daemon) run(ctx context.Context, hangup <-chan os.Signal) error {
 	if d.http != nil {
 		helpers.Go(func() { d.http.run(helperCtx) })
 	}
-	defer context.AfterFunc(ctx, d.systemd.stopping)()
+	helpers.Go(func() { d.announceStop(ctx, helperCtx.Done()) })
 
 	err := d.node.Run(ctx)
 	stopHelpers()
 	helpers.Wait()
 	d.systemd.stopped(err)
 	return err
+}
+
+// announceStop tells the service manager when ctx is done. It says nothing if the node has ended for another reason.
+func (d *daemon) announceStop(ctx context.Context, nodeEnded <-chan struct{}) {
+	select {
+	case <-ctx.Done():
+	case <-nodeEnded:
+	}
+	if ctx.Err() != nil {
+		d.systemd.stopping()
+	}
 }
 
 // reloadOnHangup reloads the node file after each SIGHUP, until ctx is done.
