@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -220,9 +221,12 @@ func TestService(t *testing.T) {
 	if len(result.Changes) != 1 || result.Changes[0].Key != "realtime" || result.Changes[0].Live {
 		t.Errorf("second reload = %+v, want only the pending restart", result.Changes)
 	}
-	if log := n.Log(1 << 20); !strings.Contains(log, "level=DEBUG") || !strings.Contains(log, "key=script_dirs") {
-		t.Errorf("the log lacks debug messages or the applied keys")
-	}
+	s.Await("the log has debug messages and the applied keys", func(context.Context) error {
+		if log := n.Log(1 << 20); !strings.Contains(log, "level=DEBUG") || !strings.Contains(log, "key=script_dirs") {
+			return errors.New("one of them is missing")
+		}
+		return nil
+	})
 	s.Await("the cluster knows the label", func(ctx context.Context) error {
 		status, err := n.Status(ctx)
 		if err == nil && (len(status.Nodes) != 1 || status.Nodes[0].Labels["rack"] != "b") {

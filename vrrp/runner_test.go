@@ -105,6 +105,7 @@ func (r *runner) step(ev vrrp.Event) error {
 	now := time.Now()
 	actions := r.machine.Step(now, ev)
 	dropped := false
+	var lines []string
 	for _, a := range actions {
 		bad, _ := a.(vrrp.BadAdvert)
 		dropped = dropped || bad.Dropped
@@ -117,10 +118,11 @@ func (r *runner) step(ev vrrp.Event) error {
 			r.mu.Unlock()
 			continue
 		}
-		r.record(fmt.Sprintf("%s %s", now.Format("05.000"), describe(a)))
+		lines = append(lines, fmt.Sprintf("%s %s", now.Format("05.000"), describe(a)))
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.history = append(r.history, lines...) // A test that sees a line must also see the state that follows from it.
 	if _, ok := ev.(vrrp.Received); ok && !dropped {
 		r.accepted++
 		r.acceptedAt = now
@@ -139,12 +141,6 @@ func (r *runner) send(priority uint8) error {
 		}
 	}
 	return nil
-}
-
-func (r *runner) record(s string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.history = append(r.history, s)
 }
 
 func (r *runner) actions() []string {

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"vipd/cluster/core/state"
+	"vipd/e2e/poll"
 )
 
 // once runs a check a single time, ignoring its timeout.
@@ -157,14 +158,24 @@ func startSleep(t *testing.T, name string) *exec.Cmd {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(copied, "1000")
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	startVisibly(t, cmd)
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
 	return cmd
+}
+
+// startVisibly starts a command, and waits until /proc has its arguments. Start can return before the kernel has set them.
+func startVisibly(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	poll.Until(t, "the process has its arguments", func() bool {
+		arguments, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", cmd.Process.Pid))
+		return strings.HasPrefix(string(arguments), cmd.Args[0])
+	})
 }
 
 func TestProcess(t *testing.T) {
@@ -184,9 +195,7 @@ func TestProcess(t *testing.T) {
 	expect(t, run(check(state.ProcessCheck{Name: name, Quorum: 2})), false, "1 running, fewer than 2")
 	renamed := exec.Command(first.Path, "1000")
 	renamed.Args[0] = "/opt/" + name + "-renamed" // Like pidof, the check also matches argv[0].
-	if err := renamed.Start(); err != nil {
-		t.Fatal(err)
-	}
+	startVisibly(t, renamed)
 	expect(t, run(check(state.ProcessCheck{Name: name + "-renamed", Quorum: 1})), true, "1 running")
 	kill(t, renamed)
 	expect(t, run(check(state.ProcessCheck{Name: first.Path + " 1000", FullCommand: true, Quorum: 1})), true, "")
@@ -197,12 +206,7 @@ func TestProcess(t *testing.T) {
 	if err := second.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	deadline := time.Now().Add(10 * time.Second)
-	for run(byLong).OK {
-		if time.Now().After(deadline) {
-			t.Fatal("a zombie counts as running")
-		}
-	}
+	poll.Until(t, "a zombie does not count as running", func() bool { return !run(byLong).OK })
 	startSleep(t, name)
 	expect(t, run(check(state.ProcessCheck{Name: name, Quorum: 1, QuorumMax: 1})), false, "2 running, more than 1")
 	expect(t, run(byName), true, "1 running") // the match of the previous run is enough

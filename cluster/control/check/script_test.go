@@ -89,7 +89,9 @@ func TestScriptIsNotRealtime(t *testing.T) {
 	for _, thread := range threads {
 		var id int
 		fmt.Sscan(thread.Name(), &id)
-		need.OK(t, unix.SchedSetAttr(id, attr, 0))
+		if err := unix.SchedSetAttr(id, attr, 0); !errors.Is(err, unix.ESRCH) { // The thread of an earlier test may exit.
+			need.OK(t, err)
+		}
 	}
 	t.Cleanup(func() {
 		threads, _ := os.ReadDir("/proc/self/task")

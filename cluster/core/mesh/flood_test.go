@@ -42,9 +42,6 @@ func TestForgedFloodDoesNotBlockMembers(t *testing.T) {
 // A restarted member's datagrams arrive even while an attacker floods the node from that member's address.
 func TestRestartUnderForgedFlood(t *testing.T) {
 	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
-	b.deliver(a, []byte("before"))
-	check(t, b.Close())
-
 	forged, err := net.DialUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 2)},
 		net.UDPAddrFromAddrPort(netip.MustParseAddrPort(a.address)))
 	check(t, err)
@@ -57,7 +54,14 @@ func TestRestartUnderForgedFlood(t *testing.T) {
 			check(t, err)
 		}
 	}
-	flood(2000) // more than any rate limit allows per second
+	// Together, these are more than any rate limit allows per second. At once, they could overflow the socket's buffer.
+	b.deliver(a, []byte("first"))
+	for i := range 40 {
+		flood(50)
+		b.deliver(a, []byte{'b', byte(i)})
+	}
+	check(t, b.Close())
+
 	again := start(t, "b", 2, nil)
 	for i := range 60 {
 		flood(50)
