@@ -177,10 +177,15 @@ func (h *Host) SetGuard(guard storage.Guard) {
 // StoreGuard saves the guarded addresses after each call of SetGuard, until ctx ends. The next process guards them
 // before it knows the cluster state.
 func (h *Host) StoreGuard(ctx context.Context) error {
+	save := func() error { return h.options.Dir.SaveGuard(h.Guard()) }
 	onEach(ctx, h.guardChanged, func() {
-		if err := h.options.Dir.SaveGuard(h.Guard()); err != nil {
-			h.options.Log.Warn("cannot save the guarded addresses; new ones will be unguarded for a moment after a restart",
-				"error", err)
+		err := save()
+		if err != nil {
+			h.options.Log.Warn("cannot save the guarded addresses; until that works, new ones are unguarded for a moment "+
+				"after a restart", "error", err)
+		}
+		for err != nil && loop.Sleep(ctx, writeRetry) {
+			err = save()
 		}
 	})
 	return nil

@@ -2,7 +2,10 @@ package lease
 
 import (
 	"net/netip"
+	"os"
+	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"vipd/cluster/core/promise"
@@ -89,6 +92,31 @@ func TestOpenHostAdoptsWhatStillPasses(t *testing.T) {
 	h, err = OpenHost(o)
 	clustertest.Check(t, err)
 	clustertest.Diff(t, "adopted a second time", false, h.Adopted != nil)
+}
+
+func TestGuardIsSavedWhenTheDiskRecovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, _ := newHostOptions(t)
+		path := t.TempDir()
+		dir, err := storage.Open(path)
+		clustertest.Check(t, err)
+		defer dir.Close()
+		o.Dir = dir
+		h, err := OpenHost(o)
+		clustertest.Check(t, err)
+		obstacle := filepath.Join(path, "guard")
+		clustertest.Check(t, os.Mkdir(obstacle, 0o700))
+		go func() { _ = h.StoreGuard(t.Context()) }()
+		h.SetGuard(storage.Guard{Addresses: ips("1 2 3")})
+		synctest.Wait()
+
+		clustertest.Check(t, os.Remove(obstacle))
+		time.Sleep(writeRetry)
+		synctest.Wait()
+		saved, err := o.Dir.Guard()
+		clustertest.Check(t, err)
+		clustertest.Diff(t, "saved", "1 2 3", numbersOf(saved.Addresses))
+	})
 }
 
 func TestOpenHostRemovesWhatItMayNotAdopt(t *testing.T) {

@@ -33,6 +33,8 @@ const (
 	minTimer = 100 * time.Microsecond
 	// maxTimer is the longest wait of the timer. The watchdog relies on it; see [Manager.LastTick].
 	maxTimer = time.Second
+	// writeRetry is the pause after a write that the disk has refused.
+	writeRetry = time.Second
 )
 
 // CopyRemedy tells an operator what to do when two processes use one node's data.
@@ -127,11 +129,13 @@ type Manager struct {
 	carriedExpiry  promise.Instant                // the expiry of the lease under the configuration before that
 	contestedSince map[netip.Addr]promise.Instant // see publishChallenged
 
-	voter      *promise.Voter  // nil until startVoter creates it
-	amnesiaAt  promise.Instant // when this voter lost track of earlier grants: at its start, or on resume
-	nodeOf     map[promise.LeaseID]string
-	caughtUp   bool // the view has every entry that the log had when this process started
-	registered bool // the view has named this process as the node's current one
+	voter         *promise.Voter  // nil until startVoter creates it
+	amnesiaAt     promise.Instant // when this voter lost track of earlier grants: at its start, or on resume
+	nodeOf        map[promise.LeaseID]string
+	caughtUp      bool            // the view has every entry that the log had when this process started
+	registered    bool            // the view has named this process as the node's current one
+	unstoredLease time.Duration   // the maximum lease that the disk has refused, or 0
+	refusedAt     promise.Instant // when it did so
 
 	// The queries read only what follows, so they never wait for a step.
 	mu          sync.Mutex
@@ -371,6 +375,7 @@ func (m *Manager) step(input func()) {
 	if m.voter != nil && m.stateFile.isErased {
 		m.saveVoter()
 	}
+	m.retryMaxLease()
 	m.refreshFence()
 	m.armTimer()
 	m.publishStartupWait()
@@ -755,14 +760,30 @@ func (m *Manager) checkSaved(err error) bool {
 	return err == nil
 }
 
-// storeMaxLease writes the longest lease that the voter may grant to the disk. If that fails, the voter is never told
-// and keeps granting leases up to the old limit, which is safe.
+// storeMaxLease writes the longest lease that the voter may grant to the disk. Until that has succeeded, the voter keeps
+// granting leases up to the old limit, which is safe.
 func (m *Manager) storeMaxLease(lease time.Duration) {
-	if err := m.options.Disk.SetMaxLease(lease); err != nil {
-		m.options.Log.Warn("cannot store the maximum lease; this voter will not grant longer leases", "error", err)
-		return
+	err := m.options.Disk.SetMaxLease(lease)
+	m.step(func() {
+		if err == nil {
+			m.refusedAt = 0
+			m.stepVoter(promise.MaxLeaseStored{Lease: lease})
+			return
+		}
+		if m.refusedAt == 0 {
+			m.options.Log.Warn("cannot store the maximum lease; this voter grants no longer leases until it can", "error", err)
+		}
+		m.unstoredLease = lease
+		m.refusedAt = m.now
+	})
+}
+
+// retryMaxLease repeats a write of storeMaxLease that has failed. The voter asks for no other one in the meantime.
+func (m *Manager) retryMaxLease() {
+	if lease := m.unstoredLease; lease != 0 && m.now.Sub(m.refusedAt) >= writeRetry {
+		m.unstoredLease = 0
+		m.writers.Go(func() { m.storeMaxLease(lease) })
 	}
-	m.step(func() { m.stepVoter(promise.MaxLeaseStored{Lease: lease}) })
 }
 
 func (m *Manager) voterDeadline() promise.Instant {

@@ -397,6 +397,21 @@ func TestRaisedLeaseWaitsForTheDisk(t *testing.T) {
 	clustertest.Diff(t, "lease after the write", state.WAN.Lease, renewOnce())
 }
 
+func TestVoterStoresLongerLeaseWhenItsDiskRecovers(t *testing.T) {
+	c := newServingCluster(t, "a")
+	a := c.node("a")
+	a.disk.beforeSet = func() error { return syscall.ENOSPC }
+	c.commit(state.Command{SetProfile: new(state.WAN)})
+	a.writers.Wait()
+	a.disk.beforeSet = func() error { return nil }
+	for range 2 * writeRetry / state.WAN.Renew {
+		a.clock.advance(state.WAN.Renew)
+		a.tick()
+		a.writers.Wait()
+	}
+	clustertest.Diff(t, "lease", state.WAN.Lease, -a.SinceLeaseExpiry())
+}
+
 func TestVotersWithFailedDisksKeepGranting(t *testing.T) {
 	c := newServingCluster(t, "a", "b", "c")
 	for _, n := range c.nodes {

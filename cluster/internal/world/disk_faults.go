@@ -1,10 +1,13 @@
 package world
 
 import (
+	"net/netip"
 	"slices"
 	"syscall"
 	"testing/synctest"
 	"time"
+
+	"vipd/storage"
 )
 
 // SlowDisk sets the maximum duration of a sync on a host's disk. A minute or more makes the disk hang.
@@ -29,6 +32,20 @@ func (h *Host) FullDisk(full bool) {
 		h.disk.broken = syscall.ENOSPC
 	}
 	h.world.sampleFaults()
+}
+
+// awaitSavedGuards fails the scenario unless every host catches up on saving the addresses that its fence has to guard after
+// a boot.
+func (w *World) awaitSavedGuards() {
+	for _, h := range w.fullNodes() {
+		w.Within(settleTimeout, "the disk of "+h.Name+" lists every address", func() bool {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			guard, err := storage.PeekGuard(h.disk.path)
+			isMissing := func(ip netip.Addr) bool { return !slices.Contains(guard.Addresses, ip) }
+			return err == nil && !slices.ContainsFunc(w.addresses(), isMissing)
+		})
+	}
 }
 
 // insert replaces a host's disk.

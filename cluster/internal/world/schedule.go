@@ -123,6 +123,7 @@ func (w *World) recoverFromSchedule(o *operator) bool {
 	}
 	w.SameState()
 	w.checkGuards()
+	w.awaitSavedGuards()
 	return true
 }
 

@@ -129,3 +129,20 @@ func TestStandbyWithFailedDiskReplacesUnreachableHolder(t *testing.T) {
 		w.stays("g1", standby, 10*time.Second)
 	})
 }
+
+// A voter whose disk was full for a moment grants longer leases again afterwards. Here the holder needs that voter.
+func TestLongerLeaseAfterFullDisk(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		holder := w.Holder("g1")
+		voter := w.Hosts(holder)[0]
+		setProfile(w, voter, state.Fast)
+		w.Sleep(state.LAN.Lease * 3 / 4)
+		voter.FullDisk(true) // The voter is about to record that it no longer grants the longer lease.
+		w.awaitLog("cannot store the maximum lease")
+		voter.FullDisk(false)
+		setProfile(w, voter, state.WAN)
+		w.Within(recoveryTime, "the holder has the longer lease", func() bool {
+			return -holder.Node().RunningMember().Lease.SinceLeaseExpiry() > state.LAN.Lease
+		})
+	})
+}
