@@ -19,7 +19,7 @@ type faultHistory struct {
 
 	lastFault      time.Time // when a fault of a host or the network last began or ended
 	leasesExpireAt time.Time // by then, every failover that the faults so far have caused is complete
-	// probersChangedAt is when a host last came up or went down. The others then begin again to compare what they hear.
+	// probersChangedAt is when a host last came up, sent its first hellos or went down. The others then begin again to compare what they hear.
 	probersChangedAt time.Time
 	cutAt            map[route]time.Time
 	retransmitsAt    map[route]time.Time // when TCP retransmits what it has lost last
@@ -95,7 +95,7 @@ type holdPeriod struct {
 	from, to time.Time
 	index    uint64        // of the command that began it
 	left     time.Duration // by the node's own clock
-	// stoodStill is for how long the virtual machine of some voter was paused in that time. Its grants last that much longer.
+	// stoodStill is for how long some voter was frozen in that time. Its grants last that much longer.
 	stoodStill time.Duration
 }
 
@@ -356,8 +356,8 @@ func (h *Host) sampleRemovals(status memberStatus) {
 	}
 }
 
-// sampleClocks prolongs the waits that depend on a clock which stands still, because its virtual machine is paused: this
-// voter's startup wait, and this host's restart-hold on any other voter.
+// sampleClocks prolongs this voter's startup wait while its virtual machine is paused, because its clock stands still. It also
+// prolongs this host's restart-hold while another voter is frozen, because that voter grants the queued renewals afterwards.
 func (h *Host) sampleClocks(now time.Time) {
 	w := h.world
 	history := &h.faults
@@ -366,8 +366,8 @@ func (h *Host) sampleClocks(now time.Time) {
 	if h.isPaused() && history.waitsUntil.After(now) {
 		history.waitsUntil = history.waitsUntil.Add(elapsed)
 	}
-	isPausedVoter := func(other *Host) bool { return other != h && other.isPaused() && w.history.view.Votes(other.Name) }
-	if now.Before(w.restartHoldEnd(h)) && slices.ContainsFunc(w.hosts, isPausedVoter) {
+	isFrozenVoter := func(other *Host) bool { return other != h && other.isFrozen() && w.history.view.Votes(other.Name) }
+	if now.Before(w.restartHoldEnd(h)) && slices.ContainsFunc(w.hosts, isFrozenVoter) {
 		history.restartHold.stoodStill += elapsed
 	}
 }
@@ -425,7 +425,7 @@ func (h *Host) sampleAssignments(now time.Time, status memberStatus) {
 }
 
 // sampleRestartHold records that the log permits the node an extended lease. The hold ends by the node's own clock, so a
-// node that has been paused asks for the rest of it afterwards.
+// node that has been frozen asks for the rest of it afterwards.
 func (h *Host) sampleRestartHold(now time.Time, entry *state.Node) {
 	hold := &h.faults.restartHold
 	if entry.ExtendedAt != hold.index {
@@ -437,7 +437,7 @@ func (h *Host) sampleRestartHold(now time.Time, entry *state.Node) {
 		hold.to = latest(hold.to, now.Add(hold.left))
 		return
 	}
-	if !h.isPaused() {
+	if !h.isFrozen() {
 		hold.left -= min(now.Sub(h.faults.sampledAt), checkInterval)
 	}
 	if h.faults.isUp && hold.left > 0 {

@@ -37,6 +37,9 @@ func (h *Host) checkBlackholeIsReal() {
 	}
 }
 
+// firstHelloTime is how long a node that has just started may wait before it sends hellos. It needs a report from every peer.
+const firstHelloTime = loop.Tick + 300*time.Millisecond
+
 // OpenHelloSocket implements platform.Kernel.
 func (k processKernel) OpenHelloSocket(string) (platform.HelloSocket, error) {
 	w := k.host.world
@@ -44,6 +47,9 @@ func (k processKernel) OpenHelloSocket(string) (platform.HelloSocket, error) {
 	defer w.mu.Unlock()
 	p := &helloSocket{owner: k.process}
 	w.network.helloSockets[p] = true
+	if time.Since(k.host.faults.downAt) <= firstHelloTime {
+		w.history.probersChangedAt = time.Now()
+	}
 	return p, nil
 }
 
