@@ -154,9 +154,22 @@ func (m *Monitor) Apply(
 			return nil, errors.Join(err, m.undo(undo))
 		}
 	}
-	m.warnUnsaved(m.store.setWorking(configs))
 	m.set(configs)
-	return steps, m.Refresh()
+	return steps, errors.Join(m.keep(configs), m.Refresh())
+}
+
+// keep records that a configuration works. It fails only if the next start would undo that configuration.
+func (m *Monitor) keep(configs []Config) error {
+	err := m.store.setWorking(configs)
+	if err == nil {
+		return nil
+	}
+	if stored, _ := m.store.load(); stored.isRejected(configs) { // A store that cannot be read rejects nothing.
+		return fmt.Errorf("the bonds have been changed, but the next start of vipd would undo that; "+
+			"run `vipctl bond apply` again when the disk works: %w", err)
+	}
+	m.warnUnsaved(err)
+	return nil
 }
 
 func (m *Monitor) apply(ctx context.Context, c Config, progress func(string)) (PlannedBond, Undo, error) {

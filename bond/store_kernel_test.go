@@ -3,6 +3,8 @@ package bond
 import (
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -57,7 +59,14 @@ func TestKernelBootUsesTheLastWorkingConfiguration(t *testing.T) {
 	if links := monitor.Links(); len(links) != 1 || links[0].Problem == "" {
 		t.Errorf("Links = %+v, want bond0 with a problem", links)
 	}
-	if err := apply(h, monitor, nil); err != nil {
+	obstacle := filepath.Join(store.Dir, storeFile+".new")
+	if err := os.Mkdir(obstacle, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := apply(h, monitor, nil); err == nil {
+		t.Error("Apply has succeeded, although the next start would undo it")
+	}
+	if err := errors.Join(os.Remove(obstacle), apply(h, monitor, nil)); err != nil {
 		t.Fatal(err)
 	}
 
