@@ -8,9 +8,9 @@ import (
 	"vipd/storage"
 )
 
-// replaceDataDir resets a data directory that lost data. The node then asks the cluster to replace its former self,
-// because a voter that has forgotten something must not continue. The caller holds mu, and no member is running.
-func (n *Node) replaceDataDir(id storage.Identity) error {
+// planReplacement makes resumeMember reset a data directory that lost data. The node then asks the cluster to replace its
+// former self, because a voter that has forgotten something must not continue. The caller holds mu.
+func (n *Node) planReplacement(id storage.Identity) {
 	next := storage.Identity{
 		Node:      id.Node,
 		ClusterID: id.ClusterID,
@@ -23,6 +23,15 @@ func (n *Node) replaceDataDir(id storage.Identity) error {
 	if next.Replaces == "" { // otherwise the node has not learned that the current directory was admitted
 		next.Replaces = n.options.Dir.DataDirID()
 	}
+	n.replacement = &next
+}
+
+// replaceDataDir carries out the planned replacement, if there is one. It can be repeated after an error. The caller holds mu,
+// and no member is running.
+func (n *Node) replaceDataDir() error {
+	if n.replacement == nil {
+		return nil
+	}
 	if err := n.options.Dir.DiscardLog(); err != nil {
 		return err
 	}
@@ -34,7 +43,11 @@ func (n *Node) replaceDataDir(id storage.Identity) error {
 	if err == nil {
 		err = stores.Close()
 	}
-	return errors.Join(err, n.options.Dir.SaveIdentity(next))
+	if err := errors.Join(err, n.options.Dir.SaveIdentity(*n.replacement)); err != nil {
+		return err
+	}
+	n.replacement = nil
+	return nil
 }
 
 // handleExit handles the error with which a member has stopped, and returns it unless the node can continue.
@@ -58,7 +71,7 @@ func (n *Node) handleExit(r *running, err error) error {
 	case dirErr != nil, damaged && !hasOtherMembers(id):
 		return errors.Join(err, dirErr)
 	case damaged:
-		dirErr = n.replaceDataDir(id)
+		n.planReplacement(id)
 	case superseded != nil:
 		dirErr = n.options.Dir.ChangeIdentity(func(id *storage.Identity) { id.Superseded = superseded.By })
 	}

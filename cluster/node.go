@@ -38,6 +38,9 @@ type Node struct {
 	stopping  bool              // Run is about to return, so no member may start any more
 	err       chan error        // receives the error that ends Run
 	inactive  *storage.Identity // the identity of an inactive node: superseded, or in recovery mode
+	// replacement is the identity for a data directory that is being reset, until it is on the disk. It has the only copy of
+	// the secret.
+	replacement *storage.Identity
 	// joinAttempt is a random ID that accompanies a join token, so that only this host can retry a failed join with
 	// it.
 	joinAttempt string

@@ -26,6 +26,12 @@ func (n *Node) resumeMember() error {
 	if n.stopping {
 		return errStopping
 	}
+	if err := n.replaceDataDir(); err != nil {
+		if n.noteFullDisk(err) {
+			return nil
+		}
+		return err
+	}
 	id, known, err := n.options.Dir.Identity()
 	if err != nil || !known {
 		return err
@@ -60,9 +66,8 @@ func (n *Node) resumeMember() error {
 	if errors.Is(err, storage.ErrDamaged) && hasOtherMembers(id) {
 		n.options.Logger.Error("this node's data is damaged; rejoining the cluster with a new data directory",
 			"error", err)
-		if err = n.replaceDataDir(id); err == nil {
-			return n.resumeMember()
-		}
+		n.planReplacement(id)
+		return n.resumeMember()
 	}
 	if n.noteFullDisk(err) {
 		return nil

@@ -153,6 +153,24 @@ func TestRebootDuringAutomaticRejoin(t *testing.T) {
 	})
 }
 
+// A host whose disk fills up while it resets its data directory continues when there is room again.
+func TestFullDiskDuringAutomaticRejoin(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		_, _, voter := roles(w)
+		voter.SlowDisk(20 * time.Millisecond)
+		w.inBackground(func() { damageVoterFile(voter) })
+		w.awaitLog("rejoining the cluster with a new data directory")
+		for exists := true; exists; w.Sleep(time.Millisecond) {
+			_, exists = voter.Snapshot().files["identity"]
+		}
+		voter.FullDisk(true)
+		w.Sleep(3 * time.Second)
+		voter.FullDisk(false)
+		w.Sleep(30 * time.Second)
+		w.Rejoined()
+	})
+}
+
 // The log that such a host has received names its former self, so a cluster that continued from it would have no member.
 func TestNoRecoveryDuringAutomaticRejoin(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
