@@ -54,8 +54,10 @@ func (f *RoutingFence) Run(ctx context.Context) error {
 			}
 			return view.Profile.Renew
 		case limited:
+			if !f.limit(0) {
+				return loop.Tick
+			}
 			limited = false
-			f.limit(0)
 		}
 		return time.Hour
 	})
@@ -65,10 +67,13 @@ func (f *RoutingFence) Run(ctx context.Context) error {
 	return nil
 }
 
-func (f *RoutingFence) limit(timeout time.Duration) {
-	if err := f.opts.LimitRouting(timeout); err != nil {
+// limit reports whether the kernel has accepted the timeout.
+func (f *RoutingFence) limit(timeout time.Duration) bool {
+	err := f.opts.LimitRouting(timeout)
+	if err != nil {
 		f.opts.Log.Error("cannot update the packet filter for BGP and BFD", "error", err)
 	}
+	return err == nil
 }
 
 func servesRouted(view *state.State, active map[string]uint64) bool {

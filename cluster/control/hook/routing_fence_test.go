@@ -3,11 +3,13 @@ package hook
 import (
 	"context"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/loop"
 )
 
 // BGP and BFD depend on the lease only while the host serves a routed group, so a crash of vipd on any other host
@@ -18,7 +20,7 @@ func TestRoutingIsLimitedOnlyWhileARoutedGroupIsServed(t *testing.T) {
 		routed.Routed = true
 		s := newScene(t, routed, clustertest.Group("plain", "10.0.0.1/24"))
 		const inherited, leaseLeft = time.Minute, 700 * time.Millisecond
-		var isKept atomic.Bool
+		var isKept, isRefused atomic.Bool
 		var limit atomic.Int64
 		limit.Store(int64(inherited))
 		expect := func(when string, want time.Duration) {
@@ -31,6 +33,9 @@ func TestRoutingIsLimitedOnlyWhileARoutedGroupIsServed(t *testing.T) {
 			Replica: s.raft,
 			Holder:  s,
 			LimitRouting: func(timeout time.Duration) error {
+				if isRefused.Load() {
+					return syscall.ENOBUFS
+				}
 				limit.Store(int64(timeout))
 				return nil
 			},
@@ -50,6 +55,14 @@ func TestRoutingIsLimitedOnlyWhileARoutedGroupIsServed(t *testing.T) {
 		expect("after the next renewal", leaseLeft)
 		s.serve()
 		expect("after the release", 0)
+		s.serve("routed")
+		expect("with the routed group again", leaseLeft)
+		isRefused.Store(true)
+		s.serve()
+		expect("while the kernel refuses changes", leaseLeft)
+		isRefused.Store(false)
+		time.Sleep(loop.Tick)
+		expect("after the next attempt", 0)
 		s.serve("routed")
 		cancel()
 		expect("after a stop", 0)

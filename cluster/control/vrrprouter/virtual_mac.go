@@ -92,9 +92,10 @@ func (m *Manager) removeUnusedVirtualMACs() {
 		}
 	}
 	for name, vmac := range unused {
-		delete(m.vmacs, name)
 		if err := vmac.Remove(); err != nil {
 			m.opts.Log.Warn("cannot remove a virtual MAC interface", "error", err)
+			continue // The next call tries again.
 		}
+		delete(m.vmacs, name)
 	}
 }

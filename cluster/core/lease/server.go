@@ -81,6 +81,7 @@ type Server struct {
 	lastWanted  []vip.Address
 	lastPresent []netip.Addr
 	stale       bool // the kernel's addresses may differ from lastPresent
+	hasFailed   bool // the last update could not read the kernel's addresses
 
 	guard      storage.Guard
 	guardSpec  uint64 // the index of the specification that guard was computed from
@@ -310,6 +311,10 @@ func (s *Server) update(wanted []vip.Address) Update {
 	leaving := subtract(s.OnHost(), wanted)
 	s.options.Announcer.Stop(vip.IPs(leaving))
 	update := s.setAddresses(wanted)
+	if s.hasFailed { // The previous update may have added any of the addresses without announcing it.
+		opened = vip.IPs(wanted)
+	}
+	s.hasFailed = update.Err != nil
 	// Stop also ends the announcements of a link-local address that stays on another link, so those start again.
 	s.Announce(needingAnnouncement(wanted, slices.Concat(opened, vip.IPs(leaving)), update.Outcome))
 
@@ -326,7 +331,7 @@ func (s *Server) update(wanted []vip.Address) Update {
 		s.options.Log.Info("addresses changed", "added", update.Added, "removed", update.Removed)
 	}
 	s.checkStuck(stuck)
-	update.Complete = gateOK && len(stuck) == 0 && len(update.Failed) == 0
+	update.Complete = gateOK && update.Err == nil && len(stuck) == 0 && len(update.Failed) == 0
 	return update
 }
 

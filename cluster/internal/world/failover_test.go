@@ -296,3 +296,16 @@ func TestLeaderDiesRightAfterMove(t *testing.T) {
 		w.stays("g1", next, 6*time.Second)
 	})
 }
+
+// An address is announced at once although the kernel could not confirm it at first. Clients would keep the old MAC address.
+func TestAddressIsAnnouncedAfterNetlinkError(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		target := w.Hosts(w.Holder("g1"))[0]
+		before := target.announced.Load()
+		w.mu.Lock()
+		target.failingReadBacks = 1
+		w.mu.Unlock()
+		w.Move("g1", target)
+		w.Within(state.LAN.Renew, "the new holder announces g1", func() bool { return target.announced.Load() > before })
+	})
+}

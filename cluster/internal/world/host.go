@@ -22,10 +22,11 @@ type Host struct {
 	world       *World
 	ip          netip.Addr
 	disk        *disk
-	unit        loop.Mutex  // held while the daemon is being started or stopped
-	serviceDown atomic.Bool // makes ServiceCheck fail on this host
-	booting     atomic.Bool // the services are still starting
-	gateway     netip.Addr  // what route lookups name as the next hop, if it is valid; guarded by the world's mu
+	unit        loop.Mutex   // held while the daemon is being started or stopped
+	serviceDown atomic.Bool  // makes ServiceCheck fail on this host
+	booting     atomic.Bool  // the services are still starting
+	announced   atomic.Int64 // how many addresses the host has announced
+	gateway     netip.Addr   // what route lookups name as the next hop, if it is valid; guarded by the world's mu
 
 	// The world's mu guards the following fields.
 	on            bool
@@ -57,6 +58,8 @@ type Host struct {
 	udpBlocked     int
 	unplugged      int
 	vipsFiltered   int
+
+	failingReadBacks int // how many more changes of the addresses succeed, but return an error
 }
 
 // Node returns the daemon's node, for sending commands, or nil if no daemon is running.

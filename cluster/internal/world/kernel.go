@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"syscall"
 	"time"
 
 	"vipd/cluster/platform"
@@ -56,8 +57,8 @@ func (k processKernel) OpenAddresses() (platform.Addresses, error) {
 }
 
 // OpenAnnouncer implements platform.Kernel.
-func (processKernel) OpenAnnouncer(_, _ func(netip.Addr) bool) platform.Announcer {
-	return quietAnnouncer{}
+func (k processKernel) OpenAnnouncer(_, _ func(netip.Addr) bool) platform.Announcer {
+	return quietAnnouncer{k.host}
 }
 
 // SetRoutes implements platform.Kernel.
@@ -95,6 +96,11 @@ func (a *addresses) Set(want []vip.Address) (out vip.Outcome, err error) {
 				out.Added = append(out.Added, address)
 			}
 			out.Present = append(out.Present, address.Prefix.Addr())
+		}
+		if h.failingReadBacks > 0 && out.Changed() {
+			h.failingReadBacks--
+			out = vip.Outcome{}
+			return syscall.ENOBUFS
 		}
 		return nil
 	})
@@ -203,10 +209,13 @@ func (a *addresses) Watch(ctx context.Context, changed chan<- struct{}) error {
 // Close implements platform.Addresses.
 func (*addresses) Close() error { return nil }
 
-// quietAnnouncer announces nothing, because clients in this world do not need announcements.
-type quietAnnouncer struct{}
+// quietAnnouncer only counts announcements, because clients in this world do not need them.
+type quietAnnouncer struct{ host *Host }
 
-func (quietAnnouncer) Announce([]announce.Target)     {}
+func (a quietAnnouncer) Announce(targets []announce.Target) {
+	a.host.announced.Add(int64(len(targets)))
+}
+
 func (quietAnnouncer) Stop([]netip.Addr)              {}
 func (quietAnnouncer) SetGroups(int)                  {}
 func (quietAnnouncer) Conflicts() []announce.Conflict { return nil }
