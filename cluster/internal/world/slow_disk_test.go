@@ -146,3 +146,17 @@ func TestLongerLeaseAfterFullDisk(t *testing.T) {
 		})
 	})
 }
+
+// A node that has just booted may know no members, not even itself. Its disk can be the reason why no leader is elected.
+func TestFailedDiskIsReportedWithoutALeader(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		a, b := w.Host("a"), w.Host("b")
+		a.PowerOff()
+		b.PowerOff()
+		a.Start()
+		w.Sleep(time.Second)
+		a.FullDisk(true)
+		b.Start()
+		w.Within(recoveryTime, "a reports its disk", func() bool { return warns(a, condition.DiskFailed, "no space left") })
+	})
+}
