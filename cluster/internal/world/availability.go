@@ -244,15 +244,22 @@ func (w *World) followGroup(g *groupHistory) {
 	}
 }
 
-// followTarget records the failure of an assigned holder that does not serve the group. The leader has to wait for that
-// node's lease, which a restart-hold extends.
+// followTarget records what delays a move to an assigned holder that does not serve the group. If that node has failed, the
+// leader has to wait for its lease, which a restart-hold extends. Otherwise the move has to reach it.
 func (w *World) followTarget(g *groupHistory, assignment *state.Assignment) {
-	now := time.Now()
 	hadFailed := g.hasFailedTarget
-	isMoving := g.holder != nil && assignment.Holder != "" && assignment.Holder != g.holder.Name
-	g.hasFailedTarget = isMoving && w.hostExcuse(w.Host(assignment.Holder), g).until.Sub(now) > placementTime
-	if g.hasFailedTarget && !hadFailed {
-		g.targetFailedAt = latest(now.Add(w.failoverTime()), w.restartHoldEnd(w.Host(assignment.Holder)))
+	g.hasFailedTarget = false
+	if g.holder == nil || assignment.Holder == "" || assignment.Holder == g.holder.Name {
+		return
+	}
+	now := time.Now()
+	target := w.Host(assignment.Holder)
+	g.hasFailedTarget = w.hostExcuse(target, g).until.Sub(now) > placementTime
+	switch {
+	case g.hasFailedTarget && !hadFailed:
+		g.targetFailedAt = latest(now.Add(w.failoverTime()), w.restartHoldEnd(target))
+	case !g.hasFailedTarget && w.commitExcuse(target, time.Time{}).applies():
+		g.targetFailedAt = latest(g.targetFailedAt, now)
 	}
 }
 
