@@ -70,7 +70,8 @@ type placeHistory struct {
 	isAssigned    bool
 	unassignedAt  time.Time
 	outOfLineAt   time.Time
-	firstInLineAt time.Time // the host served the group, or no running host was ahead of it among the successors
+	nextHolderAt  time.Time // no running host was ahead of it among the successors
+	firstInLineAt time.Time // that was the case, or the host served the group
 	assignment    *state.Assignment
 	probedAt      time.Time
 
@@ -284,14 +285,19 @@ func (w *World) followPlace(h *Host, g *groupHistory) {
 	if view == nil || place < 0 {
 		own.outOfLineAt = now
 	}
-	if h.faults.restartHold.to.Before(now) && h.faults.reloadingAt.Before(now) {
-		return // Only those two exceptions need the following, which is expensive.
+	waitsUntil := latestOf(w.hosts, func(f *hostHistory) time.Time { return f.waitsUntil })
+	if latest(h.faults.restartHold.to, h.faults.reloadingAt, waitsUntil).Before(now) {
+		return // Only those three exceptions need the following, which is expensive.
 	}
 	isAhead := func(other *Host) bool {
 		otherPlace := own.assignment.Place(other.Name)
 		return otherPlace > 0 && otherPlace < place && !w.hostExcuse(other, g).applies()
 	}
-	if h == g.holder || h.runsHookFor(g.address) || (place >= 0 && !slices.ContainsFunc(w.hosts, isAhead)) {
+	isNext := place >= 0 && !slices.ContainsFunc(w.hosts, isAhead)
+	if isNext {
+		own.nextHolderAt = now
+	}
+	if isNext || h == g.holder || h.runsHookFor(g.address) {
 		own.firstInLineAt = now
 	}
 }

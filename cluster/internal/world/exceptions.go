@@ -86,7 +86,7 @@ func (w *World) excuseFor(g *groupHistory) excuse {
 	for _, h := range w.hosts {
 		first = shortest(first, w.hostExcuse(h, g))
 		blocked = longest(blocked, w.restartHoldExcuse(h, g))
-		if g.hosts[h].isAssigned {
+		if g.hosts[h].isAssigned || g.hosts[h].nextHolderAt.Equal(time.Now()) {
 			blocked = longest(blocked, w.waitingQuorumExcuse(h))
 		}
 		if h == g.holder || !g.hosts[h].firstInLineAt.Before(g.servedAt) {
