@@ -87,13 +87,15 @@ type hostHistory struct {
 	portDownAt    time.Time
 	filteredAt    time.Time // the switch port dropped only the virtual IPs
 	portUpAt      time.Time
+
 	restartHold   holdPeriod // the latest one
+	holdIndex     uint64     // of the command that last began or cancelled one
+	holdChangedAt time.Time
 }
 
 // holdPeriod is the time for which the log permits a node an extended lease.
 type holdPeriod struct {
 	from, to time.Time
-	index    uint64        // of the command that began it
 	left     time.Duration // by the node's own clock
 	// stoodStill is for how long some voter was frozen in that time. Its grants last that much longer.
 	stoodStill time.Duration
@@ -300,6 +302,10 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.portDownAt, h.unplugged+h.vipsFiltered > 0)
 	mark(&history.filteredAt, h.vipsFiltered > 0 || h.world.blackout)
 	mark(&history.portUpAt, h.unplugged == 0)
+	if entry != nil && entry.ExtendedAt != history.holdIndex {
+		history.holdIndex = entry.ExtendedAt
+		history.holdChangedAt = now
+	}
 	if entry != nil && entry.ExtendedLease != 0 {
 		h.sampleRestartHold(now, entry)
 	}
@@ -385,9 +391,20 @@ func (h *Host) sampleStartupWait(status memberStatus) {
 	}
 	if isDeciding && !history.hadWaitedAt.After(history.amnesiaAt) {
 		// The node may pass through the newest state between two readings of its status.
-		history.waitsFor = max(history.waitsFor, status.maxLease, h.world.history.view.MaxLeaseInUse())
+		history.waitsFor = max(history.waitsFor, status.maxLease, h.world.history.view.MaxLeaseInUse(), h.world.briefHold())
 		history.waitsUntil = latest(history.waitsUntil, history.amnesiaAt.Add(h.world.grantTime(history.waitsFor)))
 	}
+}
+
+// briefHold returns the length of a restart-hold that the log has just recorded, although it may have been cancelled before the
+// next sample. It returns 0 if there is none.
+func (w *World) briefHold() (lease time.Duration) {
+	for _, h := range w.hosts {
+		if time.Since(h.faults.holdChangedAt) <= statusInterval {
+			lease = max(lease, time.Duration(h.requestedHold.Load()))
+		}
+	}
+	return lease
 }
 
 // sampleVoters records whether a node lags behind a change of the voters, or has one that is not committed.
@@ -428,11 +445,10 @@ func (h *Host) sampleAssignments(now time.Time, status memberStatus) {
 // node that has been frozen asks for the rest of it afterwards.
 func (h *Host) sampleRestartHold(now time.Time, entry *state.Node) {
 	hold := &h.faults.restartHold
-	if entry.ExtendedAt != hold.index {
+	if h.faults.holdChangedAt.Equal(now) {
 		if h.world.restartHoldEnd(h).Before(now) {
 			*hold = holdPeriod{from: now}
 		}
-		hold.index = entry.ExtendedAt
 		hold.left = entry.ExtendedLease
 		hold.to = latest(hold.to, now.Add(hold.left))
 		return

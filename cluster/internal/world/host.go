@@ -18,15 +18,16 @@ import (
 // Host is a machine with its disk, kernel and daemon. Its methods return when their effect is complete. Virtual time
 // passes during a call only if the method's comment says so.
 type Host struct {
-	Name        string
-	world       *World
-	ip          netip.Addr
-	disk        *disk
-	unit        loop.Mutex   // held while the daemon is being started or stopped
-	serviceDown atomic.Bool  // makes ServiceCheck fail on this host
-	booting     atomic.Bool  // the services are still starting
-	announced   atomic.Int64 // how many addresses the host has announced
-	gateway     netip.Addr   // what route lookups name as the next hop, if it is valid; guarded by the world's mu
+	Name          string
+	world         *World
+	ip            netip.Addr
+	disk          *disk
+	unit          loop.Mutex   // held while the daemon is being started or stopped
+	serviceDown   atomic.Bool  // makes ServiceCheck fail on this host
+	booting       atomic.Bool  // the services are still starting
+	requestedHold atomic.Int64 // the length of the latest restart-hold that was requested here
+	announced     atomic.Int64 // how many addresses the host has announced
+	gateway       netip.Addr   // what route lookups name as the next hop, if it is valid; guarded by the world's mu
 
 	// The world's mu guards the following fields.
 	on            bool

@@ -40,9 +40,12 @@ func callWithin[Out any](timeout time.Duration, h *Host, request api.Request[Out
 
 	text, _ := json.Marshal(request) // The verbs of package fmt would print pointers, which differ between runs.
 	w.note("vipctl on %s: %T%.200s", h.Name, request, text)
-	if _, isLeave := any(request).(api.LeaveRequest); isLeave {
+	switch request := any(request).(type) { // The availability check may miss the states that these two pass through.
+	case api.LeaveRequest:
 		p.leaveRequests.Add(1)
 		defer p.leaveRequests.Add(-1)
+	case api.RestartHoldRequest:
+		h.requestedHold.Store(int64(request.Duration))
 	}
 	result, err := api.Call(ctx, p.node, request)
 	w.mu.Lock()
