@@ -46,6 +46,8 @@ func decide(s *state.State, h Health, now time.Duration, pending PendingPreempti
 		pending: pending,
 		plan:    Plan{Pending: PendingPreemptions{}},
 		holders: HoldersOf(s),
+
+		defersBalance: true,
 	}
 	d.sort(groups)
 	decidedSets := map[string]bool{}
@@ -61,6 +63,7 @@ func decide(s *state.State, h Health, now time.Duration, pending PendingPreempti
 			d.decideSet(set)
 		}
 	}
+	d.balance()
 	return d.plan
 }
 
@@ -72,6 +75,22 @@ type decider struct {
 	pending PendingPreemptions // from the previous call
 	plan    Plan
 	holders *Holders // includes the moves planned so far
+
+	// While defersBalance is set, the sets that only `balance` could move are collected in toBalance.
+	defersBalance bool
+	toBalance     [][]*state.Group
+}
+
+// balance evens out the load. That comes after all other moves, because they change the load, and a group would otherwise move
+// twice.
+func (d *decider) balance() {
+	d.defersBalance = false
+	isMoving := func(g *state.Group) bool { return d.holders.holder[g.Name] != d.state.Assignments[g.Name].Holder }
+	for _, set := range d.toBalance {
+		if !slices.ContainsFunc(set, isMoving) {
+			d.decideSet(set)
+		}
+	}
 }
 
 // sort puts groups in the order in which they are decided.
@@ -266,10 +285,14 @@ func (d *decider) improvement(set []*state.Group, holder Candidate, ranking []Ca
 	if better := slices.IndexFunc(ranking, func(c Candidate) bool { return c.outranks(holder) }); better >= 0 {
 		return moveToBetter(g, holder, ranking[better])
 	}
-	if g.Balance && ranking[0].canPreempt() {
-		return d.rebalance(holder, ranking, len(set))
+	if !g.Balance || !ranking[0].canPreempt() {
+		return state.Move{}
 	}
-	return state.Move{}
+	if d.defersBalance {
+		d.toBalance = append(d.toBalance, set)
+		return state.Move{}
+	}
+	return d.rebalance(holder, ranking, len(set))
 }
 
 // moveToBetter returns the move of g to a node that outranks its holder, with the reason.

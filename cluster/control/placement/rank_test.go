@@ -178,6 +178,10 @@ func TestBalance(t *testing.T) {
 	if got := show(Decide(one.State, one.health, 0, nil)); got != "" {
 		t.Errorf("a difference of one group caused a move: %s", got)
 	}
+	evened := newCluster(2).group("a", "n1", balanced).group("b", "n1", priorities(100, 110))
+	if got := show(Decide(evened.State, evened.health, 0, nil)); got != "b>n2 priority 110 preempts priority 100 on n1" {
+		t.Errorf("a preemption evens out the load, but the moves are: %s", got)
+	}
 	worse := newCluster(2)
 	for _, name := range []string{"a", "b", "c"} {
 		worse.group(name, "n1", balanced, priorities(110, 100))

@@ -23,7 +23,7 @@ const settledAfter = 8 * time.Second
 // have predicted.
 func TestPredictionsComeTrue(t *testing.T) {
 	need.Time(t)
-	for seed := range searchSeeds([]uint64{1, 2, 3, 4, 5, 6, 8, 124, 90087, 90459, 91053, 91233, 92565}) {
+	for seed := range searchSeeds([]uint64{1, 2, 3, 4, 5, 6, 8, 124, 90087, 90459, 91053, 91233, 92565, 980301}) {
 		replay := labelWithReplay(t.Name(), seed)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			run(t, Setup{Hosts: 3, Groups: 4, Witness: seed%2 == 0, Seed: seed}, func(w *World) {
