@@ -771,7 +771,7 @@ func (m *Manager) storeMaxLease(lease time.Duration) {
 			return
 		}
 		if m.refusedAt == 0 {
-			m.options.Log.Warn("cannot store the maximum lease; this voter grants no longer leases until it can", "error", err)
+			m.options.Log.Warn("cannot store the maximum lease; until that works, this voter does not grant longer leases", "error", err)
 		}
 		m.unstoredLease = lease
 		m.refusedAt = m.now

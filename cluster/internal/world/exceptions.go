@@ -93,7 +93,8 @@ func (w *World) excuseFor(g *groupHistory) excuse {
 			blocked = longest(blocked, firewallReload.after(h.faults.reloadingAt, 0))
 		}
 	}
-	if g.unclaimedAt.After(g.servedAt) || g.isProbeUnreported { // The voters know of no holder, so the address is probed like a new one.
+	// If the voters know of no holder, the address is probed like a new one.
+	if g.unclaimedAt.After(g.servedAt) || g.isProbeUnreported {
 		blocked = longest(blocked, newAddress.after(g.probedAt, probeTime))
 	}
 	return longest(w.attribute(first), blocked)

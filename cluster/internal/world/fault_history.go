@@ -19,7 +19,8 @@ type faultHistory struct {
 
 	lastFault      time.Time // when a fault of a host or the network last began or ended
 	leasesExpireAt time.Time // by then, every failover that the faults so far have caused is complete
-	// probersChangedAt is when a host last came up, sent its first hellos or went down. The others then begin again to compare what they hear.
+	// probersChangedAt is when a host last came up, sent its first hellos or went down. The others then begin again to compare
+	// what they hear.
 	probersChangedAt time.Time
 	cutAt            map[route]time.Time
 	retransmitsAt    map[route]time.Time // when TCP retransmits what it has lost last

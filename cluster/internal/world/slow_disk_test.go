@@ -131,7 +131,7 @@ func TestStandbyWithFailedDiskReplacesUnreachableHolder(t *testing.T) {
 }
 
 // A voter whose disk was full for a moment grants longer leases again afterwards. Here the holder needs that voter.
-func TestLongerLeaseAfterFullDisk(t *testing.T) {
+func TestLeaseGrowsAfterFullDisk(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
 		holder := w.Holder("g1")
 		voter := w.Hosts(holder)[0]
