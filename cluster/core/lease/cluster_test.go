@@ -107,6 +107,9 @@ func (c *testCluster) commit(commands ...state.Command) {
 		if !n.stopped {
 			n.step(n.applyView)
 		}
+		if !n.disk.hangs { // A write in the background ends with a step.
+			n.writers.Wait()
+		}
 	}
 }
 

@@ -183,6 +183,7 @@ type fakeDisk struct {
 	opened    uint64
 	lastLease storage.LastQuorum
 	beforeSet func() error // if set, it runs first and may fail the write
+	hangs     bool         // beforeSet blocks
 }
 
 func (d *fakeDisk) MaxLease() time.Duration            { return d.maxLease }

@@ -379,6 +379,7 @@ func TestRaisedLeaseWaitsForTheDisk(t *testing.T) {
 	c := newServingCluster(t, "a")
 	a := c.node("a")
 	written := make(chan struct{})
+	a.disk.hangs = true
 	a.disk.beforeSet = func() error {
 		<-written
 		return nil
@@ -402,7 +403,6 @@ func TestVoterStoresLongerLeaseWhenItsDiskRecovers(t *testing.T) {
 	a := c.node("a")
 	a.disk.beforeSet = func() error { return syscall.ENOSPC }
 	c.commit(state.Command{SetProfile: new(state.WAN)})
-	a.writers.Wait()
 	a.disk.beforeSet = func() error { return nil }
 	for range 2 * writeRetry / state.WAN.Renew {
 		a.clock.advance(state.WAN.Renew)
