@@ -243,6 +243,8 @@ func (s *scenario) replaceDisk() {
 	w := s.watch()
 	h := s.hosts[0]
 	w.move(h)
+	// After the power cut, nginx may still be waiting for the network on the other hosts.
+	h.run("until vipctl status | grep 'One node can fail without an outage'; do sleep .1; done")
 	before := time.Now()
 	h.powerOff()
 	s.Must(os.RemoveAll(filepath.Join(h.Dir, "disk")))
