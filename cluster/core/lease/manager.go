@@ -129,13 +129,14 @@ type Manager struct {
 	carriedExpiry  promise.Instant                // the expiry of the lease under the configuration before that
 	contestedSince map[netip.Addr]promise.Instant // see publishChallenged
 
-	voter         *promise.Voter  // nil until startVoter creates it
-	amnesiaAt     promise.Instant // when this voter lost track of earlier grants: at its start, or on resume
-	nodeOf        map[promise.LeaseID]string
-	caughtUp      bool            // the view has every entry that the log had when this process started
-	registered    bool            // the view has named this process as the node's current one
-	unstoredLease time.Duration   // the maximum lease that the disk has refused, or 0
-	refusedAt     promise.Instant // when it did so
+	voter          *promise.Voter  // nil until startVoter creates it
+	amnesiaAt      promise.Instant // when this voter lost track of earlier grants: at its start, or on resume
+	nodeOf         map[promise.LeaseID]string
+	caughtUp       bool            // the view has every entry that the log had when this process started
+	registered     bool            // the view has named this process as the node's current one
+	isFormerMember bool            // another data directory has joined under this node's name
+	unstoredLease  time.Duration   // the maximum lease that the disk has refused, or 0
+	refusedAt      promise.Instant // when it did so
 
 	// The queries read only what follows, so they never wait for a step.
 	mu          sync.Mutex
@@ -437,8 +438,11 @@ func (m *Manager) applyView() {
 	}
 
 	voters := promise.VotersCommitted{Index: view.Voters.Index, Names: view.Voters.Names}
-	// A node that may be running on a copy of a member's data is not told the voters, so it requests nothing.
-	if entry := view.Nodes[self.Node]; entry != nil && !self.MustBeAdmitted(entry) {
+	// A node that may be running on a copy of a member's data is not told the voters, so it requests nothing. One that was
+	// restored from a backup may have learned them from an earlier view.
+	entry := view.Nodes[self.Node]
+	m.isFormerMember = entry != nil && entry.DataDirID != self.DataDirID && m.options.Replica.CaughtUp()
+	if entry != nil && !self.MustBeAdmitted(entry) {
 		m.stepClient(voters)
 	}
 	m.stepVoter(voters)
@@ -508,7 +512,9 @@ func (m *Manager) stepClient(event promise.ClientEvent) {
 		case promise.Acquire:
 			acquired = append(acquired, action)
 		case promise.SendRequest:
-			requests = append(requests, action)
+			if !m.isFormerMember { // Its renewals would keep the member alive.
+				requests = append(requests, action)
+			}
 		}
 	}
 

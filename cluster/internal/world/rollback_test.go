@@ -310,9 +310,18 @@ func rollBackPastTwoVoterChanges(w *World) (holder *Host, repair func()) {
 
 // A host is reinstalled and joins again. Later its disk is rolled back to a backup from before that. The host says that it
 // is no longer the member, and the remedy works.
+//
+// If the backup has a snapshot of the log, the host starts with a state in which it is the member, and gets a lease.
 func TestBackupFromFormerMembership(t *testing.T) {
-	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+	for _, logBytes := range []int{0, 1 << 10} {
+		playBackupFromFormerMembership(t, Setup{Hosts: 3, Groups: 1, LogBytes: logBytes})
+	}
+}
+
+func playBackupFromFormerMembership(t *testing.T, setup Setup) {
+	Play(t, setup, func(w *World) {
 		leader, _, h := roles(w)
+		w.Sleep(time.Second)
 		backup := h.Snapshot()
 		w.Reinstall(h, leader)
 		w.Rejoined()
