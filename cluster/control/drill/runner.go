@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"vipd/cluster/control/health"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
@@ -28,8 +29,9 @@ const (
 	// takeoverTime is how long the node stays silent after its lease has expired. It bounds the downtime if no
 	// successor takes over.
 	takeoverTime = 2 * time.Second
-	// probeTime is how long the probes take to show that an address is unreachable, and its new holder takes to yield it.
-	probeTime = 6 * time.Second
+	// probeTime is how long the new holder takes to yield an address that is unreachable. In a pair, the only prober is the
+	// node that returns from the drill, and it has to report first.
+	probeTime = reportTime + health.VerdictTime
 	// reportTime is how long a node takes to learn of a new holder and to report the result of a check.
 	reportTime = time.Second
 	// settleTimeout is how long a drill waits for its groups to be served again, in addition to their prepare scripts.

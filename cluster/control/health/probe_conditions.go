@@ -12,6 +12,10 @@ import (
 // a failing address on every tick, unless it has a backlog of hundreds.
 const retestTime = (ProbeFailureThreshold + 1) * loop.Tick
 
+// VerdictTime is the longest time from the return of a prober until a holder acts on its failed probes. Besides the retest, the
+// holder may take a tick to notice the return, the prober another to report, and the holder a third to read that report.
+const VerdictTime = retestTime + 3*loop.Tick
+
 // probeConditions records for how long this node has been serving each group, and has been connected to each prober.
 //
 // Probes also fail while this node is not serving, and while the prober is cut off, and the prober may report such a failure
