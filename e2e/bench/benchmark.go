@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -115,5 +116,5 @@ func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error 
 			return benchmarkPage.rescue(r.results, err)
 		}
 	}
-	return benchmarkPage.publish(r.results)
+	return errors.Join(benchmarkPage.publish(r.results), r.results.failure())
 }

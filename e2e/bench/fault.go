@@ -66,9 +66,9 @@ var (
 	}
 	holderFailures = []fault{
 		cableCut,
-		{id: "reconnect", title: "That cut is repaired", prepare: failOverAfter(cutCable), inject: repairCable, transient: true},
+		{id: "reconnect", title: "That cut is repaired", prepare: failOverAfter(cutCable), inject: rejoin, transient: true},
 		{id: "pull", title: "The holder's cable is pulled", inject: pullCable, timesClients: true},
-		{id: "replug", title: "That cable is plugged in", prepare: failOverAfter(pullCable), inject: repairCable, transient: true},
+		{id: "replug", title: "That cable is plugged in", prepare: failOverAfter(pullCable), inject: rejoin, transient: true},
 		{id: "service", title: "The service dies", inject: killService, killsService: true},
 		{id: "partition", title: "The holder is partitioned, but clients reach it", inject: partitionHolder},
 		{id: "kill", title: "All processes are killed", inject: killAll},
@@ -93,9 +93,14 @@ var (
 
 func cutCable(_ context.Context, _ *cluster, holder *machine) error { return holder.Cut() }
 
-func repairCable(_ context.Context, _ *cluster, holder *machine) error { return holder.Repair() }
-
 func pullCable(_ context.Context, _ *cluster, holder *machine) error { return holder.CutCarrier() }
+
+// rejoin repairs the cables, boots the machines that are off, and waits until the cluster is whole again. That includes a
+// failback.
+func rejoin(ctx context.Context, c *cluster, _ *machine) error {
+	_, err := c.settle(ctx)
+	return err
+}
 
 // failOverAfter returns an action that injects a fault and waits for the failover.
 func failOverAfter(inject action) action {
@@ -116,8 +121,16 @@ func killService(_ context.Context, c *cluster, holder *machine) error {
 	return holder.echo.Close()
 }
 
-// reboot stops the product cleanly, keeps the machine off for a moment, and waits until the cluster is whole again.
+// reboot keeps the machine off until another one has taken over, and then waits until the cluster is whole again.
 func reboot(ctx context.Context, c *cluster, holder *machine) error {
+	if err := failOverAfter(shutDown)(ctx, c, holder); err != nil {
+		return err
+	}
+	return rejoin(ctx, c, holder)
+}
+
+// shutDown stops the product cleanly, and powers the machine off.
+func shutDown(ctx context.Context, c *cluster, holder *machine) error {
 	if err := c.product.stop(ctx, holder); err != nil {
 		return err
 	}
@@ -127,11 +140,7 @@ func reboot(ctx context.Context, c *cluster, holder *machine) error {
 		}
 		return nil
 	})
-	if err := errors.Join(err, holder.powerOff(ctx), sleep(ctx, c.window/2)); err != nil {
-		return err
-	}
-	_, err = c.settle(ctx)
-	return err
+	return errors.Join(err, holder.powerOff(ctx))
 }
 
 func partitionHolder(_ context.Context, c *cluster, holder *machine) error {
@@ -181,14 +190,16 @@ func killAndFlush(ctx context.Context, c *cluster, holder *machine) error {
 	return errors.Join(killAll(ctx, c, holder), sleep(ctx, 1500*time.Millisecond), holder.flushFirewall(ctx))
 }
 
-// killProtocolProcess kills the youngest process of the main program, which for keepalived is the VRRP child.
+// killProtocolProcess kills the first child of the main program, or that program if it has none. keepalived starts its VRRP
+// child before the one for BFD.
 func killProtocolProcess(_ context.Context, c *cluster, holder *machine) error {
 	holder.needsReboot = true
 	named, err := holder.processesNamed(filepath.Base(c.product.programs()[0]))
 	if err != nil {
 		return err
 	}
-	return named[len(named)-1:].signal(syscall.SIGKILL)
+	victim := named[min(1, len(named)-1)]
+	return processes{victim}.signal(syscall.SIGKILL)
 }
 
 func suspendAll(_ context.Context, c *cluster, holder *machine) error {

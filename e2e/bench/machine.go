@@ -155,8 +155,10 @@ func (m *machine) spawn(ctx context.Context, args ...string) error {
 	return cmd.Run()
 }
 
-// output runs a shell script and returns its standard output.
+// output runs a shell script and returns its standard output. A script that hangs fails after settleTimeout.
 func (m *machine) output(ctx context.Context, script string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
 	cmd, err := m.enter(ctx, "sh", "-c", script)
 	if err != nil {
 		return "", err

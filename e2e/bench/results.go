@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 )
@@ -36,6 +37,8 @@ type results struct {
 	Idle         []idleCost               `json:"idle"`
 	// Failed lists the jobs that did not produce a result, each as "SETTING JOB".
 	Failed []string `json:"failed,omitempty"`
+	// Repeated lists the jobs that had failed before the run was resumed, in the same form.
+	Repeated []string `json:"repeated,omitempty"`
 
 	countedTicks cpuTicks
 	countedTo    time.Time // Took includes the time until then
@@ -76,6 +79,7 @@ func (r *results) resume(earlier *results) error {
 	r.Took = earlier.Took
 	r.Utilization = earlier.Utilization
 	r.Resumed = earlier.Resumed + 1
+	r.Repeated = slices.Concat(earlier.Repeated, earlier.Failed)
 	r.Trials = earlier.Trials
 	r.Idle = earlier.Idle
 	maps.Copy(r.LongestPause, earlier.LongestPause)
@@ -106,12 +110,10 @@ func (r *results) failure() error {
 func (r *results) updateTotals() {
 	period := time.Since(r.countedTo)
 	now := readCPUTicks()
-	idle := float64(now.idle - r.countedTicks.idle)
-	total := float64(now.total - r.countedTicks.total)
-	if total == 0 {
+	if now == r.countedTicks {
 		return // The counters have not advanced, so the next call accounts for this period.
 	}
-	busyPercent := 100 * (1 - idle/total)
+	busyPercent := now.busyPercentSince(r.countedTicks)
 	r.Took += period
 	r.Utilization += (busyPercent - r.Utilization) * float64(period) / float64(r.Took)
 	r.countedTo = r.countedTo.Add(period)
@@ -120,6 +122,13 @@ func (r *results) updateTotals() {
 
 // cpuTicks counts the clock ticks of all CPUs since boot.
 type cpuTicks struct{ idle, total int }
+
+// busyPercentSince returns the share of all CPUs that has been busy since an earlier reading.
+func (t cpuTicks) busyPercentSince(earlier cpuTicks) float64 {
+	total := t.total - earlier.total
+	busy := total - (t.idle - earlier.idle)
+	return 100 * float64(busy) / float64(max(total, 1))
+}
 
 func readCPUTicks() cpuTicks {
 	// The fields are user, nice, system, idle, iowait, irq, softirq and steal. Later ones are included in the first two.
@@ -158,14 +167,17 @@ func loadResults(path string) (*results, error) {
 	return &r, nil
 }
 
-// save writes the results as JSON with one trial per line.
+// save writes the results as JSON with one trial per line. An interruption leaves the previous file intact.
 func (r *results) save(path string) error {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
 	text = bytes.ReplaceAll(text, []byte(`{"setting"`), []byte("\n"+`{"setting"`))
-	return writeFile(path, append(text, '\n'), 0o644)
+	if err := writeFile(path+".new", append(text, '\n'), 0o644); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
 }
 
 // cell returns the trials of one setting and fault.

@@ -16,8 +16,14 @@ import (
 type trial struct {
 	Setting string `json:"setting"`
 	Fault   string `json:"fault"`
-	// Downtime is the longest period in which the client's requests were lost.
-	Downtime time.Duration `json:"downtime_ns,omitempty"`
+	// Started and Observed tell when the fault began, and for how long the VIP was watched from then on.
+	Started  time.Time     `json:"started,omitzero"`
+	Observed time.Duration `json:"observed_ns,omitempty"`
+	// Utilization is the share of all CPUs that was busy during the trial, in percent.
+	Utilization int `json:"cpu_utilization_percent,omitempty"`
+	// Outages are the periods in which the client's requests were lost, in order. Downtime is the longest of them.
+	Outages  []time.Duration `json:"outages_ns,omitempty"`
+	Downtime time.Duration   `json:"downtime_ns,omitempty"`
 	// TwoHolders is the total time during which several hosts provably served the VIP.
 	TwoHolders time.Duration `json:"two_holders_ns,omitempty"`
 	// EndedDown and EndedSplit mean that no host, or more than one, served the VIP when the observation ended.
@@ -34,13 +40,20 @@ type trial struct {
 }
 
 // countUntilMoved sets the downtime to the time from a fault until another host replied.
-func (t *trial) countUntilMoved(changes []probe.Change, injected time.Time) {
-	i := slices.IndexFunc(changes, func(c probe.Change) bool { return c.At.After(injected) })
-	if i < 0 {
+func (t *trial) countUntilMoved(address *probe.AddressReport, injected time.Time) {
+	var moves []time.Time
+	for _, change := range address.Changes {
+		moves = append(moves, change.At)
+	}
+	for _, overlap := range address.SplitBrains { // The probe reports no change of holder during an overlap.
+		moves = append(moves, overlap.At)
+	}
+	moves = slices.DeleteFunc(moves, injected.After)
+	if len(moves) == 0 {
 		t.EndedDown = true
 		return
 	}
-	t.Downtime = changes[i].At.Sub(injected)
+	t.Downtime = slices.MinFunc(moves, time.Time.Compare).Sub(injected)
 }
 
 // evidenceRoot receives a directory for each trial with two holders.
@@ -79,6 +92,7 @@ func (c *cluster) runTrial(ctx context.Context, f fault) (trial, error) {
 	if err != nil {
 		return trial{}, err
 	}
+	ticks := readCPUTicks()
 	injected, err := c.injectAndObserve(ctx, p, f, holder)
 	report, stopErr := p.Stop()
 	if err := errors.Join(err, stopErr); err != nil {
@@ -87,10 +101,13 @@ func (c *cluster) runTrial(ctx context.Context, f fault) (trial, error) {
 
 	t := evaluate(report)
 	if f.killsService {
-		t.countUntilMoved(report.Address(vip).Changes, injected)
+		t.countUntilMoved(report.Address(vip), injected)
 	}
 	t.Setting = c.id
 	t.Fault = f.id
+	t.Started = injected.UTC().Truncate(time.Second)
+	t.Observed = report.End.Sub(injected)
+	t.Utilization = int(readCPUTicks().busyPercentSince(ticks))
 	var told time.Time
 	t.Connection, told = clients.fate()
 	if t.Connection == reset {
@@ -157,6 +174,7 @@ func evaluate(report probe.Report) trial {
 			continue
 		}
 		// Even without downtime, two replies are one interval apart.
+		t.Outages = append(t.Outages, outage.Duration-interval)
 		t.Downtime = max(t.Downtime, outage.Duration-interval)
 		if outage.Open && outage.Duration > holderLookback {
 			t.EndedDown = true
