@@ -105,6 +105,7 @@ func TestUnreachableLearnerIsPassedOver(t *testing.T) {
 // A holder relies on the grants of the former voters until the new ones respond. A voter that has just rebooted must not
 // cut that short.
 func TestPromotionRightAfterAVoterHasRebooted(t *testing.T) {
+	need.Time(t)
 	for seed := range uint64(4) {
 		Play(t, Setup{Hosts: 4, Groups: 1, Seed: seed}, func(w *World) {
 			leader := w.awaitLeader()
@@ -114,9 +115,11 @@ func TestPromotionRightAfterAVoterHasRebooted(t *testing.T) {
 			w.Sleep(5*time.Second + time.Duration(seed)*50*time.Millisecond)
 
 			rebooted := w.Hosts(leader, learner)[0]
+			incarnation := func() string { return leader.Node().RunningMember().View().Nodes[rebooted.Name].Incarnation }
+			before := incarnation()
 			rebooted.PowerOff()
 			rebooted.Start()
-			w.Within(settleTimeout, "the voter is back", func() bool { return hasLease(rebooted) })
+			w.Within(settleTimeout, "the leader knows of the reboot", func() bool { return incarnation() != before })
 			mustCall(leader, api.RoleRequest{Node: learner.Name, Role: "voter"})
 			w.stays("g1", leader, 5*time.Second)
 		})
@@ -125,6 +128,7 @@ func TestPromotionRightAfterAVoterHasRebooted(t *testing.T) {
 
 // The same goes for a voter whose session has expired during a partition.
 func TestPromotionRightAfterAVoterWasCutOff(t *testing.T) {
+	need.Time(t)
 	for seed := range uint64(4) {
 		Play(t, Setup{Hosts: 4, Groups: 1, Seed: seed}, func(w *World) {
 			leader := w.awaitLeader()
