@@ -157,12 +157,13 @@ func (w *World) recordPrepare(h *Host, ip netip.Addr, succeeded bool) {
 	own.prepareFailures++
 }
 
-// recordProbe records that a host begins a conflict probe. Only the first probe after each reason for one excuses downtime.
-// The caller holds mu.
+// recordProbe records that a host begins a conflict probe. A host that probes again, although nothing has happened to the
+// group or the cluster since its last probe, gets no more time. The caller holds mu.
 func (w *World) recordProbe(h *Host, ip netip.Addr) {
 	g := w.groupHistory(ip)
 	own := g.hosts[h]
-	if !own.probedAt.After(latest(g.servedAt, g.changedAt, g.occupiedAt, g.unclaimedAt, w.history.lastFault)) {
+	lastReason := latest(g.servedAt, g.changedAt, g.occupiedAt, g.unclaimedAt, w.history.lastFault)
+	if !own.probedAt.After(lastReason) {
 		g.probedAt = time.Now()
 	}
 	own.probedAt = time.Now()

@@ -9,6 +9,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
+	"vipd/e2e/need"
 )
 
 // exceptionCase is a scenario in which one exception keeps g1 down for longer than a failover.
@@ -47,9 +48,11 @@ var exceptionCases = map[exception]exceptionCase{
 
 	diedDuringHold: {threeHosts, func(w *World) func() {
 		_, holder, _ := roles(w)
-		restartHold(w, holder, outageUnderException+2*time.Second)
+		const hold = outageUnderException + 2*time.Second
+		endsAt := time.Now().Add(hold)
+		restartHold(w, holder, hold)
 		holder.PowerOff()
-		return func() { w.Sleep(2 * time.Second) }
+		return func() { w.Sleep(time.Until(endsAt)) }
 	}, state.LAN.Renew},
 
 	startupWait: {threeHosts, func(w *World) func() {
@@ -218,6 +221,7 @@ func TestOverdueReleaseIsNoExcuse(t *testing.T) {
 
 // Circumstances that resemble an exception excuse nothing.
 func TestNoExceptionApplies(t *testing.T) {
+	need.Time(t)
 	circumstances := map[string]func(*World){
 		"a healthy cluster":  func(*World) {},
 		"0.01 % packet loss": func(w *World) { w.Degrade(LinkQuality{Loss: 0.0001, Delay: healthyLink.Delay}) },
@@ -239,6 +243,13 @@ func TestNoExceptionApplies(t *testing.T) {
 		"a standby that is down": func(w *World) { w.Hosts(w.Holder("g1"), w.awaitLeader())[0].PowerOff() },
 		"another node's restart-hold": func(w *World) {
 			restartHold(w, lastInLine(w), time.Minute)
+		},
+		"a standby whose TCP is blocked": func(w *World) { w.BlockTCP(lastInLine(w)) },
+		"a long startup wait of a voter that no quorum needs": func(w *World) {
+			voter := lastInLine(w)
+			restartHold(w, voter, time.Minute)
+			voter.PowerOff()
+			voter.Start()
 		},
 		"a firewall reload on the last standby": func(w *World) {
 			w.inBackground(func() { lastInLine(w).ReloadFirewall(recoveryTime) })
@@ -298,6 +309,7 @@ func TestBlinkInMainPartIsReported(t *testing.T) {
 
 // A holder with a failed switch port is reported as soon as the hosts have been able to compare their probes for long enough.
 func TestUndetectedPortFailureIsReported(t *testing.T) {
+	need.Time(t)
 	circumstances := map[string]func(w *World, holder, third *Host){
 		"in a healthy cluster": func(*World, *Host, *Host) {},
 		"after another host has failed": func(w *World, _, third *Host) {
@@ -316,10 +328,7 @@ func TestUndetectedPortFailureIsReported(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			Play(t, threeHosts, func(w *World) {
 				_, holder, third := roles(w)
-				useProbes(w)
-				w.mu.Lock()
-				w.blindProbes = true
-				w.mu.Unlock()
+				useBlindProbes(w)
 				w.Unplug(holder)
 				circumstance(w, holder, third)
 				w.Sleep(portFailoverTime)
@@ -327,6 +336,59 @@ func TestUndetectedPortFailureIsReported(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A host that has just started delays the detection of a failed switch port only until it has sent its first hellos.
+func TestRestartDelaysPortFailoverOnce(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		_, holder, third := roles(w)
+		useBlindProbes(w)
+		w.Unplug(holder)
+		third.Stop()
+		third.Start()
+		w.Sleep(portFailoverTime)
+		w.expectReport("after its switch port has failed", firstHelloTime+2*handoverTime)
+	})
+}
+
+// A planned move may wait for its own target only. Here TCP is blocked to a host that the move does not need.
+func TestBlockedBystanderDoesNotExcuseAMove(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		holder := useRareCheck(w, -20)
+		w.BlockTCP(w.Hosts(holder, w.awaitLeader())[0])
+		w.Sleep(outageUnderException)
+		holder.SetService(false)
+		w.expectReport("after its service has failed", checkFailoverTime+2*handoverTime)
+	})
+}
+
+// A voter that hangs during another node's restart-hold prolongs the hold by that time, and no more.
+func TestFrozenVoterProlongsRestartHoldOnce(t *testing.T) {
+	const hold, frozenFor = 5 * time.Second, 2 * time.Second
+	Play(t, threeHosts, func(w *World) {
+		_, holder, third := roles(w)
+		restartHold(w, holder, hold)
+		third.Halt()
+		w.Sleep(frozenFor)
+		third.Continue()
+		holder.PowerOff()
+		w.setBlackout()
+		w.Sleep(hold - 2*state.LAN.Renew) // The command itself takes up to one renewal.
+		w.expectReport("has been down for", 2*state.LAN.Renew+2*handoverTime)
+	})
+}
+
+// A restart-hold that has ended does not lengthen the startup wait of a voter that boots later.
+func TestEndedRestartHoldDoesNotLengthenStartupWait(t *testing.T) {
+	const hold = 5 * time.Second
+	Play(t, threeHosts, func(w *World) {
+		_, holder, voter := roles(w)
+		restartHold(w, holder, hold)
+		w.Sleep(3 * hold)
+		voter.PowerOff()
+		voter.Start()
+		w.expectExcusedForOneLease(voter)
+	})
 }
 
 // A restart during a failover adds one lease, and no more.
@@ -389,6 +451,7 @@ func TestStartupWaitDoesNotReturn(t *testing.T) {
 
 // A new voter is excused only if a successor fails right after the promotion, and then for one lease.
 func TestMisgrantNeedsAFailedSuccessor(t *testing.T) {
+	need.Time(t)
 	// promote returns when the learner has just become a voter.
 	promote := func(w *World) (voter, successor *Host) {
 		voter, leader := w.learner(), w.Leader()
@@ -506,6 +569,14 @@ func useProbes(w *World) {
 	g.Probe = true
 	w.apply(w.awaitLeader(), g)
 	w.Sleep(time.Second)
+}
+
+// useBlindProbes is like useProbes, but the probes get through a failed switch port, so that no host notices the failure.
+func useBlindProbes(w *World) {
+	useProbes(w)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.blindProbes = true
 }
 
 // useBlockingPrepare gives g1 a prepare script that runs until finish is called.

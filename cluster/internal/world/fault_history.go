@@ -72,10 +72,9 @@ type hostHistory struct {
 	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
 
 	nonVoterAt time.Time // the node was not among the committed voters
-	// claimants are the successors that the node reaches, while it is so new a voter that the holders may not have asked it
-	// for their grants yet. misgrantedAt is when it last lost one of them.
+	// claimants are the successors that may have a grant from this node by mistake; see sampleClaimants.
 	claimants    []*Host
-	misgrantedAt time.Time
+	misgrantedAt time.Time // the node lost contact with one of them
 
 	behindSince time.Time // since when the node and the log have disagreed about a group; zero while they agree
 	behindAt    time.Time // that had lasted for longer than an undisturbed commit takes
@@ -313,8 +312,9 @@ func (h *Host) sampleFaults(now time.Time) {
 	h.sampleClocks(now)
 }
 
-// sampleClaimants records when a new voter loses a successor, which may have failed with a grant that it had not yet given
-// back to the holder. The histories of all hosts must be up to date.
+// sampleClaimants follows the first moments of a new voter. Until the holder's next renewal arrives, that voter may grant a
+// group to a successor, which then gives the grant back. If the successor fails first, the grant has to expire. The
+// histories of all hosts must be up to date.
 func (h *Host) sampleClaimants(now time.Time) {
 	w := h.world
 	view := w.history.view
