@@ -112,9 +112,7 @@ func TestRestartHoldAbandoned(t *testing.T) {
 	s.Must(n.Restart(s.Wait()))
 	s.awaitHealthy()
 	w.awaitServed("", web4, web6)
-	if took := time.Since(at); took > holdDuration {
-		s.Errorf("web came back %v after a hold of %v began", took, holdDuration)
-	}
+	w.checkDowntime(web4, at, holdDuration/2)
 	next := s.holder("web")
 	w.awaitHeld("web", next, web4, web6)
 	if s.hasAddress(n, web4) != (next == n) {

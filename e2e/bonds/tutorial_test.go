@@ -23,6 +23,8 @@ const (
 	// unplugLimit bounds the median downtime after the active member of a bond with miimon 20 ms loses its link. On hardware
 	// that is about 20 ms, but this machine is emulated and shares its CPUs.
 	unplugLimit = 200 * time.Millisecond
+	// moveLimit bounds the downtime of a planned move. It is less than a failover takes with the wan profile.
+	moveLimit = 2 * time.Second
 	// failoverLimit bounds the downtime after the holder loses all links: the wan profile's lease plus a margin.
 	failoverLimit = 3*time.Second + 3*time.Second
 )
@@ -84,10 +86,14 @@ func TestHostsTutorial(t *testing.T) {
 
 	w := s.watch()
 	s.unplugOneByOne(w, node1)
+	brokenAt := time.Now()
 	s.ip(node1.Host.Namespace, "link add broken type dummy")
 	s.Must(w.Await(s.Wait(), webVIP, node2.Name))
 	s.ip(node1.Host.Namespace, "link delete broken")
 	s.Must(w.Await(s.Wait(), webVIP, node1.Name))
+	if downtime := longestOutage(w, brokenAt); downtime > moveLimit {
+		s.Errorf("downtime of the moves after the check script = %v, want at most %v", downtime, moveLimit)
+	}
 	s.checkNoSplitBrain(w)
 }
 
