@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"vipd/e2e/need"
 	"vipd/e2e/poll"
 )
 
@@ -43,10 +44,8 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 
 // Handling a request may take longer than the time limit for sending it.
 func TestSlowHandlerIsNotInterrupted(t *testing.T) {
+	need.Time(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("waits for the request timeout")
-	}
 	socket, _ := serve(t, handlersWith(func(ctx context.Context, _ MoveRequest, progress Progress) (GroupStatus, error) {
 		select {
 		case <-time.After(requestTimeout + time.Second):
@@ -72,6 +71,7 @@ func (p pause) Read([]byte) (int, error) {
 
 // The timeout applies to each MiB, because a busy host may send a large request slowly.
 func TestLongUploadOfLargeRequest(t *testing.T) {
+	need.Time(t)
 	t.Parallel()
 	socket, _ := serve(t, handlersWith(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
 		return GroupStatus{Name: "web"}, nil

@@ -8,11 +8,9 @@ import (
 
 // TB is the subset of testing.TB that the helpers use.
 type TB interface {
-	Helper()
+	need.TB
 	Logf(format string, args ...any)
 	Errorf(format string, args ...any)
-	Fatalf(format string, args ...any)
-	Skipf(format string, args ...any)
 	Failed() bool
 	Cleanup(func())
 }

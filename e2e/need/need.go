@@ -1,19 +1,24 @@
 // Package need handles tests that the machine cannot run, for lack of privileges or tools. Such a test is skipped,
 // or fails if the environment has CI=true. `go test -short` skips every test that has a prerequisite, so that it
 // behaves the same on all machines.
+//
+// Tests named TestLong... together take hours, so every function here skips such a test unless the -run flag selects it.
 package need
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 )
 
 // TB is the subset of testing.TB that this package uses.
 type TB interface {
 	Helper()
+	Name() string
 	Fatalf(format string, args ...any)
 	Skipf(format string, args ...any)
 }
@@ -21,6 +26,7 @@ type TB interface {
 // OK skips or fails the test if err, the result of checking a prerequisite, is not nil.
 func OK(t TB, err error) {
 	t.Helper()
+	skipUnselectedLongTest(t)
 	switch {
 	case testing.Short():
 		t.Skipf("needs privileges or tools; skipped with -short")
@@ -45,8 +51,17 @@ func Root(t TB) {
 // Time skips a test that takes more than about a second if the -short flag is set.
 func Time(t TB) {
 	t.Helper()
+	skipUnselectedLongTest(t)
 	if testing.Short() {
 		t.Skipf("slow; skipped with -short")
+	}
+}
+
+func skipUnselectedLongTest(t TB) {
+	t.Helper()
+	hasSelection := flag.Lookup("test.run").Value.String() != ""
+	if strings.HasPrefix(t.Name(), "TestLong") && !hasSelection {
+		t.Skipf("long; `make test-long` runs it, and so does -run")
 	}
 }
 

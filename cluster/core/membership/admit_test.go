@@ -7,6 +7,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/e2e/need"
 )
 
 // A node cannot join with a virtual IP as its own address.
@@ -24,6 +25,7 @@ func TestVirtualAddressIsRefused(t *testing.T) {
 // Only a member itself can change its address, and only after its previous process has ended. Until then the request
 // could come from a copy of its data directory, whether or not that copy's state lists the member.
 func TestAddressChange(t *testing.T) {
+	need.Time(t)
 	raft := clustertest.RaftOfOne(t)
 	proposer := parttest.ProposerOf("a", raft)
 	a := &Admitter{Proposer: proposer, Progress: proposer.Progress}

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"vipd/cluster/platform"
+	"vipd/e2e/need"
 	"vipd/e2e/poll"
 )
 
@@ -292,6 +293,7 @@ func TestShutdownTwice(t *testing.T) {
 
 // memberlist modifies its nodes when a member restarts, which must not race with Members and Find.
 func TestConcurrentReadsDuringRestarts(t *testing.T) {
+	need.Time(t)
 	a := start(t, "a", 1, nil)
 	done := make(chan struct{})
 	var reader sync.WaitGroup

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"vipd/e2e/need"
 )
 
 // outage is a fault in an otherwise healthy cluster.
@@ -177,6 +179,7 @@ var outages = []outage{
 
 // No fault causes more downtime than it has to.
 func TestOutages(t *testing.T) {
+	need.Time(t)
 	for _, o := range outages {
 		t.Run(o.name, func(t *testing.T) { o.test(t, false) })
 	}
@@ -184,6 +187,7 @@ func TestOutages(t *testing.T) {
 
 // The same holds if the third voter is a witness.
 func TestOutagesWithWitness(t *testing.T) {
+	need.Time(t)
 	for _, o := range outages {
 		if o.voters == 3 {
 			t.Run(o.name, func(t *testing.T) { o.test(t, true) })

@@ -2,17 +2,16 @@ package promise
 
 import (
 	"encoding/json"
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
-)
 
-var rules = flag.String("rules", "a grant names its claim",
-	"a regular expression for the rules that TestEachRuleIsNeeded removes; -long removes all")
+	"vipd/e2e/need"
+)
 
 // omission is a rule of the protocol, with a source change that removes it.
 type omission struct {
@@ -118,20 +117,29 @@ var omissions = []omission{
 }
 
 // Removing any one rule causes split brain, a permanent outage or another failure that a test detects.
-func TestEachRuleIsNeeded(t *testing.T) {
-	chosen := regexp.MustCompile(*rules)
+func TestLongEachRuleIsNeeded(t *testing.T) {
+	need.Time(t)
 	for _, o := range omissions {
-		t.Run(o.rule, func(t *testing.T) {
-			without := o.removeRule(t)
-			if !*long && !chosen.MatchString(o.rule) {
-				return
-			}
-			run := exec.Command(build(t, o.file, without), "-test.run", o.test, "-test.failfast", "-long", "-everything", "-clusters", "300")
-			out, _ := run.CombinedOutput()
-			if !o.failure.Match(out) {
-				t.Errorf("%s does not fail as expected without this rule:\n%s", o.test, out[max(0, len(out)-1000):])
-			}
-		})
+		t.Run(o.rule, o.checkIsDetected)
+	}
+}
+
+// Every omission still fits the source code. One of them is played, which shows that the long test works.
+func TestOmissionsAreCurrent(t *testing.T) {
+	need.Time(t)
+	for _, o := range omissions {
+		o.removeRule(t)
+	}
+	quick := slices.IndexFunc(omissions, func(o omission) bool { return o.rule == "a grant names its claim" })
+	omissions[quick].checkIsDetected(t)
+}
+
+// checkIsDetected builds the package without the rule, and checks that the omission's test then fails as expected.
+func (o omission) checkIsDetected(t *testing.T) {
+	run := exec.Command(build(t, o.file, o.removeRule(t)), "-test.run", o.test, "-test.failfast", "-everything", "-clusters", "300")
+	out, _ := run.CombinedOutput()
+	if !o.failure.Match(out) {
+		t.Errorf("%s does not fail as expected without this rule:\n%s", o.test, out[max(0, len(out)-1000):])
 	}
 }
 

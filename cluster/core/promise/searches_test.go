@@ -3,10 +3,11 @@ package promise
 import (
 	"flag"
 	"testing"
+
+	"vipd/e2e/need"
 )
 
 var (
-	long  = flag.Bool("long", false, "run the searches that take minutes and gigabytes")
 	heal  = flag.Int("heal", 50, "check liveness in every nth state")
 	limit = flag.Int("states", 1<<32-1, "the maximum number of states to explore")
 )
@@ -111,16 +112,15 @@ var longSearches = []search{
 
 // No order of events causes split brain.
 func TestEveryOrder(t *testing.T) {
+	need.Time(t)
 	for _, s := range searches {
 		t.Run(s.name, func(t *testing.T) { explore(t, s.searchSpace) })
 	}
 }
 
-// The same holds for larger combinations of faults.
+// The same holds for larger combinations of faults. These searches take minutes and gigabytes.
 func TestLongEveryOrder(t *testing.T) {
-	if !*long {
-		t.Skip("takes minutes; run with -long")
-	}
+	need.Time(t)
 	for _, s := range longSearches {
 		t.Run(s.name, func(t *testing.T) { explore(t, s.searchSpace) })
 	}

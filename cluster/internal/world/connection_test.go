@@ -6,6 +6,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
+	"vipd/e2e/need"
 )
 
 const (
@@ -34,6 +35,7 @@ func connectedCluster(t *testing.T, change func(*state.Group), scenario func(w *
 func unchanged(*state.Group) {}
 
 func TestWaitingClientIsResetAfterAFailover(t *testing.T) {
+	need.Time(t)
 	for name, fault := range map[string]func(*World, *Host){
 		"power loss":    func(_ *World, h *Host) { h.PowerOff() },
 		"killed daemon": func(_ *World, h *Host) { h.Kill() },
@@ -74,6 +76,7 @@ func TestWaitingClientIsResetByAPromotedReplica(t *testing.T) {
 
 // After a planned move, even a client that has only just connected is told.
 func TestAllClientsAreResetAfterAPlannedMove(t *testing.T) {
+	need.Time(t)
 	for name, move := range map[string]func(*World, *Host){
 		"move":                func(w *World, _ *Host) { w.Move("g1", w.Host("a")) },
 		"move past the line":  func(w *World, _ *Host) { w.Move("g1", lastHostInLine(w)) },
@@ -99,6 +102,7 @@ func lastHostInLine(w *World) *Host {
 
 // The old holder catches up with what it could not do while it was away.
 func TestOldHolderClosesItsSocketsWhenItReturns(t *testing.T) {
+	need.Time(t)
 	for name, fault := range map[string]func(*World, *Host) (repair func()){
 		"partition":     (*World).Isolate,
 		"killed daemon": func(_ *World, h *Host) func() { h.Kill(); return h.Start },
@@ -120,6 +124,7 @@ func TestOldHolderClosesItsSocketsWhenItReturns(t *testing.T) {
 
 // The list follows the line: a standby that has restarted gets it again, and so does the standby of a new holder.
 func TestClientsAreResetAfterTheLineHasChanged(t *testing.T) {
+	need.Time(t)
 	connectedCluster(t, unchanged, func(w *World, holder *Host, c *Connection) {
 		for range 2 {
 			for _, h := range w.Hosts(holder) {
@@ -141,6 +146,7 @@ func TestClientsAreResetAfterTheLineHasChanged(t *testing.T) {
 }
 
 func TestConnectionsSurviveWhileTheHolderStays(t *testing.T) {
+	need.Time(t)
 	for name, disturb := range map[string]func(*World, *Host){
 		"loss of quorum": func(w *World, holder *Host) {
 			others := w.Hosts(holder)

@@ -142,6 +142,7 @@ func damageVoterFile(h *Host) {
 
 // A host that rejoins by itself already receives the log while it waits to be admitted. It continues after a reboot.
 func TestRebootDuringAutomaticRejoin(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		_, _, voter := roles(w)
 		damageVoterFile(voter)
@@ -189,6 +190,7 @@ func TestNoRecoveryDuringAutomaticRejoin(t *testing.T) {
 
 // The second rejoin replaces the data directory of the first one, not the original.
 func TestTwoAutomaticRejoins(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		_, _, voter := roles(w)
 		for range 2 {
@@ -199,8 +201,10 @@ func TestTwoAutomaticRejoins(t *testing.T) {
 	})
 }
 
-// A host that has been admitted again does not come back after its removal, even if it never learned of the admission.
+// A host that has been admitted again does not come back after its removal, even if it had not acted on the admission
+// before it went down.
 func TestRemovalAfterAutomaticRejoin(t *testing.T) {
+	need.Time(t)
 	for _, runsFor := range []time.Duration{0, 30 * time.Second} {
 		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 			leader, _, voter := roles(w)

@@ -41,6 +41,7 @@ func awaitHealthy(h *Host) {
 // Each drill goes from the new holder to the next, so that the leader, a follower and the requesting node all get their
 // turn. The result must match what a client saw, and the history must show nothing but the drill.
 func TestDrillOnHealthyCluster(t *testing.T) {
+	need.Time(t)
 	for name, setup := range map[string]Setup{
 		"two hosts and a witness": {Hosts: 3, Groups: 1, Witness: true},
 		"with a learner":          {Hosts: 4, Groups: 1},
@@ -95,6 +96,7 @@ func checkDrill(w *World, operator *Host) {
 
 // The other nodes name the drill, and raise no alarm about the failure that it rehearses.
 func TestStatusDuringDrill(t *testing.T) {
+	need.Time(t)
 	Play(t, pairWithWitness, func(w *World) {
 		enableProbes(w)
 		holder := w.Holder("g1")

@@ -105,7 +105,10 @@ func TestOneWayPartitions(t *testing.T) {
 // In every partition into two sides, the majority soon serves all groups.
 func TestPartitions(t *testing.T) { playPartitions(t, 3) }
 
-func TestLongPartitions(t *testing.T) { playPartitions(t, 5) }
+func TestLongPartitions(t *testing.T) {
+	need.Time(t)
+	playPartitions(t, 5)
+}
 
 func playPartitions(t *testing.T, hosts int) {
 	Play(t, Setup{Hosts: hosts, Groups: hosts}, func(w *World) {

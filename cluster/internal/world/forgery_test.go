@@ -18,6 +18,7 @@ import (
 	"vipd/cluster/core/membership"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
+	"vipd/e2e/need"
 )
 
 // forger is a compromised witness. It poses as the leader of the next term, without an election.
@@ -100,6 +101,7 @@ func (f forger) install(change func(*state.State)) {
 
 // Each forgery gives g1 a second address, which an earlier specification really had.
 func TestWitnessCannotConfigureHosts(t *testing.T) {
+	need.Time(t)
 	forbidden := netip.MustParsePrefix("10.0.1.99/24")
 	asEntry := func(f forger, s state.Specification) {
 		set := &state.SetGroups{Sign: state.Sign{Replaces: f.log().State.SignedAt, Signature: s.Signature}}
@@ -242,6 +244,7 @@ func TestHostJoinsAfterARotation(t *testing.T) {
 }
 
 func TestWitnessCannotReviveAToken(t *testing.T) {
+	need.Time(t)
 	for name, spend := range map[string]func(w *World, at, witness *Host) (token string){
 		"its own": func(w *World, at, witness *Host) string {
 			mustCall(witness, api.LeaveRequest{})

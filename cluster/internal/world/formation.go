@@ -32,7 +32,7 @@ func disksAfter(t *testing.T, s Setup, scenario func(*World)) []image {
 	t.Helper()
 	w := simulate(t, s, scenario)
 	if len(w.failures) > 0 {
-		t.Fatalf("form a cluster: %v\n%s", w.failures, w.journal)
+		t.Fatalf("form a cluster: %v\n%s\nto repeat this run: %s", w.failures, w.journal, labelWithReplay(t.Name(), *seedFlag))
 	}
 	return w.finalDisks
 }

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"vipd/e2e/need"
 )
 
 // playFromScratch runs a scenario on hosts with empty disks whose daemons have not been started.
@@ -21,6 +23,7 @@ func playFromScratch(t *testing.T, s Setup, scenario func(*World)) {
 // A group is served without interruption while hosts join, and no host logs a warning. The cluster survives the death
 // of a standby at any moment after the last join.
 func TestNoDowntimeWhileHostsJoin(t *testing.T) {
+	need.Time(t)
 	for i := range 6 {
 		playFromScratch(t, Setup{Hosts: 3, Groups: 1, Seed: uint64(i)}, func(w *World) {
 			w.initCluster(w.Host("a"))

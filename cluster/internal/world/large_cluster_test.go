@@ -35,6 +35,7 @@ func (w *World) withRole(role string) (*Host, string) {
 
 // A failover in a large cluster is as fast as in a small one, whatever the holder's role.
 func TestLongLargeClusterFailsOver(t *testing.T) {
+	need.Time(t)
 	Play(t, twenty, func(w *World) {
 		for _, role := range []string{"learner", "voter", "leader"} {
 			w.Sleep(quietAfter)
@@ -50,6 +51,7 @@ func TestLongLargeClusterFailsOver(t *testing.T) {
 
 // A learner knows the leader at all times, including right after its start. It forgets the leader during a partition.
 func TestLearnerKnowsTheLeader(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		learner := w.learner()
 		knows := func() bool { return w.statusAt(learner).Leader != "" }
@@ -69,6 +71,7 @@ func TestLearnerKnowsTheLeader(t *testing.T) {
 
 // When all hosts start at once, the first ones do not get all groups.
 func TestLongLargeClusterRestarts(t *testing.T) {
+	need.Time(t)
 	Play(t, twenty, func(w *World) {
 		var stops sync.WaitGroup
 		for _, end := range []func(*Host){(*Host).PowerOff, func(h *Host) { stops.Go(h.Stop) }} {
@@ -93,6 +96,7 @@ func TestLongLargeClusterRestarts(t *testing.T) {
 
 // The status of a large cluster counts all standbys of a group, but lists only some.
 func TestLongStatusOfALargeCluster(t *testing.T) {
+	need.Time(t)
 	Play(t, twenty, func(w *World) {
 		w.Sleep(quietAfter)
 		for _, g := range w.statusAt(w.Leader()).Groups {
@@ -217,6 +221,7 @@ func TestServiceNetworkOfLargeClusterFails(t *testing.T) {
 
 // A daemon that starts during a partition tries to reach each member in turn. That must not delay its stop.
 func TestLongIsolatedMemberOfLargeClusterStops(t *testing.T) {
+	need.Time(t)
 	Play(t, twenty, func(w *World) {
 		h, _ := w.withRole("learner")
 		w.Isolate(h)
@@ -249,6 +254,7 @@ func TestShorterProfileOnLaggingLearner(t *testing.T) {
 // The warning about a host's firewall ends soon after the firewall is opened, however many other peers have to be
 // probed.
 func TestLongFirewallWarningEnds(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 20, Groups: 1}, func(w *World) {
 		leader := w.Leader()
 		closed := w.learners()[0]
@@ -262,6 +268,7 @@ func TestLongFirewallWarningEnds(t *testing.T) {
 
 // A hundred nodes form a cluster, and fail over as fast as three do.
 func TestLongHundredNodes(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 100, Groups: 100}, func(w *World) {
 		for _, role := range []string{"learner", "leader"} {
 			w.Sleep(5 * time.Second)

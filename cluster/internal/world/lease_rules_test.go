@@ -207,6 +207,7 @@ func TestUncommittedRestartHold(t *testing.T) {
 // A holder gives up an address a little before its grants expire. That head start shrinks with the lease, or it would
 // exceed what a slow voter's renewals leave.
 func TestSlowVoterAfterTheLeaseWasShortened(t *testing.T) {
+	need.Time(t)
 	for phase := range 5 {
 		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 			holder := w.awaitLeader()
@@ -225,6 +226,7 @@ func TestSlowVoterAfterTheLeaseWasShortened(t *testing.T) {
 // The holder depends on a distant witness, because the standby is in its startup wait. Its last long lease then gives way to
 // short ones, which leave little more than a renewal interval.
 func TestShorterProfileWithADistantWitness(t *testing.T) {
+	need.Time(t)
 	for phase := range time.Duration(4) {
 		Play(t, pairWithWitness, func(w *World) {
 			holder := w.Host("a")

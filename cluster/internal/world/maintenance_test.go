@@ -7,6 +7,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
+	"vipd/e2e/need"
 )
 
 // useServiceCheck makes g1 depend on the service of hosts a and b, after applying changes to it. It returns the holder and
@@ -38,6 +39,7 @@ var withoutCommits = map[string]func(w *World){
 }
 
 func TestFailedCheckNeedsNoCommit(t *testing.T) {
+	need.Time(t)
 	for name, preventCommits := range withoutCommits {
 		t.Run(name, func(t *testing.T) {
 			Play(t, pairWithWitness, func(w *World) {
@@ -104,6 +106,7 @@ func TestDrainProtectsTheQuorum(t *testing.T) {
 
 // A host that shuts down hands its groups over at once, even under a restart-hold, and then keeps voting.
 func TestHandOverBeforeShutdown(t *testing.T) {
+	need.Time(t)
 	for _, hold := range []time.Duration{0, 20 * time.Second} {
 		Play(t, pairWithWitness, func(w *World) {
 			holder, standby := useServiceCheck(w)
@@ -121,6 +124,7 @@ func TestHandOverBeforeShutdown(t *testing.T) {
 
 // A preferred host does not take its group back before its services have started, unless no other host can serve.
 func TestBootingHostDoesNotPreempt(t *testing.T) {
+	need.Time(t)
 	Play(t, pairWithWitness, func(w *World) {
 		preferred, standby := w.Host("a"), w.Host("b")
 		preferHost(w, preferred)

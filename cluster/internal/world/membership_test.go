@@ -134,6 +134,7 @@ func TestWitnessIsNeverTheOnlyVoter(t *testing.T) {
 
 // A join tries all members that the token names. Here one is down, and one is partitioned and does not know the token.
 func TestJoinSkipsUnavailableMembers(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 6, Groups: 1}, func(w *World) {
 		partitioned, issuer, joining := w.Host("a"), w.Host("b"), w.Host("f")
 		mustCall(joining, api.LeaveRequest{})

@@ -6,10 +6,12 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/loop"
+	"vipd/e2e/need"
 )
 
 // An idle cluster keeps its addresses, which the kernel would remove if the daemon did not renew their lifetimes.
 func TestIdleClusterKeepsItsAddresses(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
 		first, second := w.Holder("g1"), w.Holder("g2")
 		w.Sleep(150 * time.Second)

@@ -45,6 +45,7 @@ func TestRestartHoldExpires(t *testing.T) {
 // A restart-hold that has succeeded covers the addresses, and not only the lease. Here the voter that completes the
 // address's quorum is slow, so the lease is extended first by a quorum that does not grant the address.
 func TestRestartHoldExtendsTheFence(t *testing.T) {
+	need.Time(t)
 	for _, sinceReboot := range []time.Duration{0, 300 * time.Millisecond, time.Second, 3 * time.Second} {
 		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 			leader, holder, third := roles(w)

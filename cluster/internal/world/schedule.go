@@ -21,8 +21,9 @@ const (
 )
 
 // playRandomSchedules plays schedules of random faults. With checks, the groups have health checks, hooks and probes of
-// the service network, and all of these fail too.
-func (w *World) playRandomSchedules(count int, checks bool) {
+// the service network, and all of these fail too. It returns how many it has played, which is less than count if a
+// rollback has made the rest meaningless.
+func (w *World) playRandomSchedules(count int, checks bool) (played int) {
 	o := newOperator(w, checks)
 	if checks {
 		w.installRandomHooks()
@@ -34,9 +35,10 @@ func (w *World) playRandomSchedules(count int, checks bool) {
 		w.injectRandomFaults(seed, o)
 		w.repairNetwork()
 		if !w.recoverFromSchedule(o) {
-			return
+			return i + 1
 		}
 	}
+	return count
 }
 
 func (w *World) beginSchedule(seed uint64) {

@@ -23,10 +23,9 @@ func TestRandomFaults(t *testing.T) {
 		replay := labelWithReplay(t.Name(), seed)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			setup, checks := randomSetup(seed)
-			w := run(t, setup, func(w *World) { w.playRandomSchedules(schedulesPerCluster, checks) })
+			w := run(t, setup, func(w *World) { schedules += w.playRandomSchedules(schedulesPerCluster, checks) })
 			w.report(t, replay)
 			stats.add(w.stats)
-			schedules += schedulesPerCluster
 		})
 	}
 	fmt.Printf("%d random schedules of at least %d faults\n%s", schedules, faultsPerSchedule, stats)

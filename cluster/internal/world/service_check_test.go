@@ -9,6 +9,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
+	"vipd/e2e/need"
 )
 
 const (
@@ -101,6 +102,7 @@ func TestFailedServiceCheckNeedsNoCommit(t *testing.T) {
 
 // If the service fails everywhere, some host always has the address, and the hosts try it less and less often.
 func TestServiceThatFailsOnEveryHost(t *testing.T) {
+	need.Time(t)
 	Play(t, pairWithWitness, func(w *World) {
 		broken := map[*Host]bool{w.Host("a"): true, w.Host("b"): true}
 		holder, _ := runOnHolder(w, broken)
@@ -172,6 +174,7 @@ func TestMissingPrepareScript(t *testing.T) {
 
 // The history counts the time in which a failed check kept clients from the service, whether or not the group moved.
 func TestHistoryIncludesFailedChecks(t *testing.T) {
+	need.Time(t)
 	for name, pause := range map[string]time.Duration{"the group moves": 0, "moves are paused": 20 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, pairWithWitness, func(w *World) {

@@ -53,6 +53,7 @@ func TestHoldersPortFailsDuringRestartHold(t *testing.T) {
 // The peers miss the hellos of a daemon that restarts. Its successor does not take that for a failed port, even if the
 // peers' reports are slow.
 func TestRestartIsNoPortFailure(t *testing.T) {
+	need.Time(t)
 	for _, setup := range []Setup{pairWithWitness, {Hosts: 3, Groups: 1}} {
 		Play(t, setup, func(w *World) {
 			enableProbes(w)
@@ -146,6 +147,7 @@ func TestPairFailsOverWhenTheHoldersPortFails(t *testing.T) {
 
 // The holder keeps its group if the standby's port fails, or if the whole network does.
 func TestPairKeepsAHolderThatIsNotAtFault(t *testing.T) {
+	need.Time(t)
 	Play(t, pairWithWitness, func(w *World) {
 		enableProbes(w)
 		holder := w.Holder("g1")
@@ -197,6 +199,7 @@ func TestPortFailsWhileALinkIsCut(t *testing.T) {
 // The probes of a stalled holder fail because its fence has closed, which says nothing about its network. A partition before
 // the stall closes the fence early, so that the failure is reported while the holder's last report is still current.
 func TestStallIsNotABlackhole(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
 		enableProbes(w)
 		for stall := 2500 * time.Millisecond; stall < 3500*time.Millisecond; stall += 30 * time.Millisecond {
