@@ -15,7 +15,9 @@ BUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
 TEST := go test -timeout 1h -vet=off -ldflags=-s
 
 .DEFAULT_GOAL := help
-.PHONY: help build install package release keep repository test in-real-time in-virtual-time test-unit test-race test-pure test-world test-e2e test-long test-release overlay search replay lint demo chaos fuzz bench compare setup clean
+.PHONY: help build install package release keep repository lint demo chaos fuzz bench compare setup clean
+.PHONY: test in-real-time in-virtual-time test-unit test-race test-pure test-world test-scenarios test-schedules test-e2e
+.PHONY: test-long long-world long-e2e long-race long-arm long-searches long-bare test-release overlay simulator search replay
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -56,28 +58,28 @@ repository: ## add bin/release to the apt and dnf repositories in REPOSITORY (bi
 	@packaging/repository "$(REPOSITORY)" "$(URL)" $(KEY)
 
 # Two lanes run in parallel. The tests in real time mostly wait. Those in virtual time get the CPU time that is left.
-test: ## run all tests; those that need root are skipped without it, unless CI=true
+test: ## run all but the long tests; those that need root are skipped without it, unless CI=true
 	@.ci/setup test
-	@$(MAKE) --no-print-directory -j2 --output-sync=target in-real-time in-virtual-time
+	@$(MAKE) --no-print-directory -j4 --output-sync=target in-real-time in-virtual-time
 
 in-real-time:
 	@$(MAKE) --no-print-directory test-race
 	@$(MAKE) --no-print-directory test-e2e
 
 in-virtual-time:
-	@chrt --idle 0 $(MAKE) --no-print-directory test-world
-	@chrt --idle 0 $(MAKE) --no-print-directory test-pure
+	@chrt --idle 0 $(MAKE) --no-print-directory test-world test-pure
 
-# The two run in parallel, because the tests with the race detector mostly wait while the others are CPU-bound.
+# The parts run in parallel, because the tests with the race detector mostly wait while the others are CPU-bound.
 test-unit: ## test the packages, with the race detector, and clusters in virtual time
 	@.ci/setup test
-	@$(MAKE) --no-print-directory -j2 --output-sync=target test-race test-world test-pure
+	@$(MAKE) --no-print-directory -j3 --output-sync=target test-race test-world test-pure
 
 # These packages are pure functions and searches, or run on one thread in virtual time. The race detector makes them
 # ten times slower, so only test-long uses it on them.
 WORLD := cluster/internal/world
 PURE := cluster/core/promise cluster/control/placement cluster/core/state cluster/spec cmd/vipctl/importer
-UNIT = $(filter-out vipd/e2e vipd/e2e/%,$(shell PATH="$(PATH)" go list ./...))
+PACKAGES = $(shell PATH="$(PATH)" go list ./...)
+UNIT = $(filter-out vipd/e2e vipd/e2e/%,$(PACKAGES))
 
 # The race detector needs cgo, and by default makes every test binary sleep for a second at exit.
 RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=100 $(TEST) -race
@@ -89,13 +91,26 @@ test-pure:
 	$(TEST) -p 2 -parallel 8 -skip '^TestLong' $(PURE:%=./%)
 
 # With the overlay, a seed determines a whole simulated run.
-SIMULATE := $(TEST) -overlay .cache/overlay/overlay.json ./$(WORLD) -world.exact
+OVERLAY := -overlay .cache/overlay/overlay.json
 overlay:
 	@.ci/setup build
 	@$(WORLD)/overlay/generate .cache/overlay
 
-test-world: overlay
-	$(SIMULATE) -skip '^TestLong'
+# The simulator's tests run as a program of their own, because `go test` would hide their progress and statistics.
+SIMULATE := cd $(WORLD) && $(CURDIR)/.cache/world.test -world.exact -test.timeout 1h
+simulator: overlay
+	$(TEST) $(OVERLAY) -c -o .cache/world.test ./$(WORLD)
+
+SEARCH := ^Test(RandomFaults|InterruptedCommands|AdversaryWithRandomFaults|PredictionsComeTrue|StatusMatchesReality)$$
+
+# The simulator uses one thread, so its two halves run in parallel.
+test-world: test-scenarios test-schedules
+
+test-scenarios: simulator
+	$(SIMULATE) -test.skip '^TestLong|$(SEARCH)'
+
+test-schedules: simulator
+	$(SIMULATE) -test.run '$(SEARCH)'
 
 # Scenarios mostly wait, so several run in parallel. Real-time priority keeps the daemons and probes on schedule.
 # Each probe needs a fifth of a core, so more scenarios would starve keepalived and the kernel on a 2-core machine.
@@ -110,16 +125,35 @@ test-release: ## test installation, upgrade, downgrade and removal on systemd ho
 	@.ci/setup long
 	$(E2E) -run TestLongRelease -v ./e2e/systemd
 
-# Tests named TestLong... are too slow for `make test`. The last command follows the README on a bare Debian.
+# Tests named TestLong... are too slow for `make test`. Each part is a target of its own, and all run even if one fails.
+test-long: ## run the slow tests: large clusters, exhaustive searches, the guides, a bare Debian (needs root; hours)
+	@$(MAKE) --no-print-directory -j1 --keep-going long-world long-e2e long-race long-arm long-searches long-bare
+
+long-world: simulator
+	$(SIMULATE) -test.run '^TestLong'
+
 # The packages run one at a time, because a test of the fence can stall a CPU for longer than vipd's watchdog allows.
-test-long: package overlay ## run the slow tests: large clusters, exhaustive searches, the guides, a bare Debian (needs root; hours)
+long-e2e: package
 	@.ci/setup long
-	$(SIMULATE) -run '^TestLong'
-	$(E2E) -run '^TestLong' -p 1 -timeout 3h $$(go list ./... | grep -v '/$(WORLD)$$')
-	$(RACE) -skip '^TestLong' ./$(WORLD) $(PURE:%=./%)
+	$(E2E) -run '^TestLong' -p 1 -timeout 3h $(filter-out vipd/$(WORLD) vipd/cluster/core/promise,$(PACKAGES))
+
+long-race: overlay
+	@.ci/setup test
+	$(RACE) $(OVERLAY) -timeout 3h -skip '^TestLong' ./$(WORLD) -world.exact
+	$(RACE) -skip '^TestLong' $(PURE:%=./%)
+
+long-arm:
+	@.ci/setup long
 	GOARCH=arm GOARM=6 $(TEST) -exec qemu-arm-static ./$(WORLD) -run 'IsolatedHolder|FormerReleases'
+
+long-searches:
+	@.ci/setup test
 	$(TEST) ./cmd/vipctl/importer -run Grammar -grammar.for=5m
-	$(TEST) -timeout 3h ./cluster/core/promise -long -clusters 2000
+	$(TEST) -timeout 3h -run . ./cluster/core/promise -clusters 2000
+
+# This follows the README on a bare Debian.
+long-bare:
+	@.ci/setup test
 	.ci/bare demo test
 
 lint: ## check format, layout and common mistakes
@@ -138,13 +172,11 @@ FOR ?= 10m
 SEED ?= 0
 FUZZTIME ?= 30s
 
-SEARCH := ^Test(RandomFaults|InterruptedCommands|AdversaryWithRandomFaults|PredictionsComeTrue|StatusMatchesReality)$$
+search: simulator ## play new random seeds in the simulator for FOR (10m) in each search, starting from SEED if set
+	$(SIMULATE) -test.timeout 0 -test.run '$(SEARCH)' -world.for=$(FOR) -world.seed=$(SEED)
 
-search: overlay ## play new random seeds in the simulator for FOR (10m) in each search, starting from SEED if set
-	$(SIMULATE) -count=1 -timeout 0 -run '$(SEARCH)' -world.for=$(FOR) -world.seed=$(SEED)
-
-replay: overlay ## repeat the simulated scenario RUN with SEED, and print its journal; a failure prints this command
-	WORLD_LOG=$${WORLD_LOG:-1} $(SIMULATE) -count=1 -v -run '$(RUN)' -world.seed=$(SEED)
+replay: simulator ## repeat the simulated scenario RUN with SEED, and print its journal; a failure prints this command
+	export WORLD_LOG=$${WORLD_LOG:-1}; $(SIMULATE) -test.v -test.run '$(RUN)' -world.seed=$(SEED)
 
 chaos: ## try to cause split brain with random faults on real daemons, for FOR (10m); SEED repeats the faults; needs root
 	@[ "$$(id -u)" = 0 ] || { echo "make chaos creates network namespaces; run it as root" >&2; exit 1; }
