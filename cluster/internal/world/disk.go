@@ -24,6 +24,7 @@ type disk struct {
 	// The world's mu guards the following fields.
 	latency time.Duration // maximum duration of a sync
 	broken  error         // returned by each sync; nil while the disk works
+	refused string        // the name of a file for which there is no space, although the others have some
 	synced  *synced
 }
 
@@ -90,6 +91,9 @@ func (d *disk) sync(f *os.File) error {
 	}
 	d.world.mu.Lock()
 	defer d.world.mu.Unlock()
+	if filepath.Base(f.Name()) == d.refused {
+		return syscall.ENOSPC
+	}
 	return d.synced.record(f, d.path)
 }
 

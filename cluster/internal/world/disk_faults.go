@@ -34,6 +34,13 @@ func (h *Host) FullDisk(full bool) {
 	h.world.sampleFaults()
 }
 
+// RefuseWrites makes the writes to one file of the data directory fail with ENOSPC, until the returned function is called.
+func (h *Host) RefuseWrites(file string) (repair func()) {
+	w := h.world
+	w.fault(func() { h.disk.refused = file }, "the disk of %s has no space for %s", h.Name, file)
+	return func() { w.fault(func() { h.disk.refused = "" }, "the disk of %s has space again", h.Name) }
+}
+
 // awaitSavedGuards fails the scenario unless every host catches up on saving the addresses that its fence has to guard after
 // a boot.
 func (w *World) awaitSavedGuards() {

@@ -135,11 +135,10 @@ func TestLeaseGrowsAfterFullDisk(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
 		holder := w.Holder("g1")
 		voter := w.Hosts(holder)[0]
+		repair := voter.RefuseWrites("voter")
 		setProfile(w, voter, state.Fast)
-		w.Sleep(state.LAN.Lease * 3 / 4)
-		voter.FullDisk(true) // The voter is about to record that it no longer grants the longer lease.
 		w.awaitLog("cannot store the maximum lease")
-		voter.FullDisk(false)
+		repair()
 		setProfile(w, voter, state.WAN)
 		w.Within(recoveryTime, "the holder has the longer lease", func() bool {
 			return -holder.Node().RunningMember().Lease.SinceLeaseExpiry() > state.LAN.Lease
