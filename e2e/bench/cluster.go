@@ -24,6 +24,9 @@ const settleTimeout = 2 * time.Minute
 // holderLookback is the period in which a host must have replied to count as a holder.
 const holderLookback = 250 * time.Millisecond
 
+// errUnsettled means that a product has not recovered within settleTimeout.
+var errUnsettled = errors.New("the cluster has not recovered")
+
 // cluster runs one setting in its own lab. It is not safe for concurrent use.
 type cluster struct {
 	setting
@@ -33,6 +36,8 @@ type cluster struct {
 	probeInterval time.Duration
 	// repairs undo the faults since the last call of settle.
 	repairs []func(context.Context) error
+	// trialProbe is the probe that measures the current trial, or nil.
+	trialProbe *probe.Probe
 
 	servicesCtx  context.Context // ends when the cluster is closed
 	stopServices context.CancelFunc
@@ -150,11 +155,18 @@ func (c *cluster) settle(ctx context.Context) (*machine, error) {
 	if err := c.repair(ctx); err != nil {
 		return nil, fmt.Errorf("repair: %w", err)
 	}
-	p, err := probe.Start(c.probeOptions(50 * time.Millisecond))
-	if err != nil {
-		return nil, err
-	}
 	var holder *machine
+	err := c.watch(func(p *probe.Probe) (err error) {
+		if holder, err = c.awaitReady(ctx, p); err != nil {
+			return fmt.Errorf("%w: %w", errUnsettled, err)
+		}
+		return nil
+	})
+	return holder, err
+}
+
+// awaitReady waits until the cluster is ready and has a single holder, and returns that holder.
+func (c *cluster) awaitReady(ctx context.Context, p *probe.Probe) (holder *machine, err error) {
 	err = c.retry(ctx, func() error {
 		// A machine may be fenced well after the fault.
 		if err := c.bootMissing(ctx); err != nil {
@@ -176,8 +188,22 @@ func (c *cluster) settle(ctx context.Context) (*machine, error) {
 		}
 		return nil
 	})
+	return holder, err
+}
+
+// watch calls do with a running probe. During a trial that is the trial's own, because two probes would take each other's ARP
+// replies for theirs.
+func (c *cluster) watch(do func(*probe.Probe) error) error {
+	if c.trialProbe != nil {
+		return do(c.trialProbe)
+	}
+	p, err := probe.Start(c.probeOptions(50 * time.Millisecond))
+	if err != nil {
+		return err
+	}
+	err = do(p)
 	_, stopErr := p.Stop()
-	return holder, errors.Join(err, stopErr)
+	return errors.Join(err, stopErr)
 }
 
 func (c *cluster) repair(ctx context.Context) error {

@@ -96,22 +96,21 @@ func cutCable(_ context.Context, _ *cluster, holder *machine) error { return hol
 func pullCable(_ context.Context, _ *cluster, holder *machine) error { return holder.CutCarrier() }
 
 // rejoin repairs the cables, boots the machines that are off, and waits until the cluster is whole again. That includes a
-// failback.
+// failback. If the cluster does not recover, the trial's result shows that.
 func rejoin(ctx context.Context, c *cluster, _ *machine) error {
 	_, err := c.settle(ctx)
+	if errors.Is(err, errUnsettled) {
+		return context.Cause(ctx)
+	}
 	return err
 }
 
 // failOverAfter returns an action that injects a fault and waits for the failover.
 func failOverAfter(inject action) action {
 	return func(ctx context.Context, c *cluster, holder *machine) error {
-		p, err := probe.Start(c.probeOptions(50 * time.Millisecond))
-		if err != nil {
-			return err
-		}
-		err = errors.Join(inject(ctx, c, holder), c.observe(ctx, p, holder, c.window))
-		_, stopErr := p.Stop()
-		return errors.Join(err, stopErr)
+		return c.watch(func(p *probe.Probe) error {
+			return errors.Join(inject(ctx, c, holder), c.observe(ctx, p, holder, c.window))
+		})
 	}
 }
 

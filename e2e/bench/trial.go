@@ -21,9 +21,10 @@ type trial struct {
 	Observed time.Duration `json:"observed_ns,omitempty"`
 	// Utilization is the share of all CPUs that was busy during the trial, in percent.
 	Utilization int `json:"cpu_utilization_percent,omitempty"`
-	// Outages are the periods in which the client's requests were lost, in order. Downtime is the longest of them.
-	Outages  []time.Duration `json:"outages_ns,omitempty"`
-	Downtime time.Duration   `json:"downtime_ns,omitempty"`
+	// Outages are the periods in which the client's requests were lost, in order.
+	Outages []time.Duration `json:"outages_ns,omitempty"`
+	// Downtime is the longest outage. If the fault kills the service, it is the time until another host replied.
+	Downtime time.Duration `json:"downtime_ns,omitempty"`
 	// TwoHolders is the total time during which several hosts provably served the VIP.
 	TwoHolders time.Duration `json:"two_holders_ns,omitempty"`
 	// EndedDown and EndedSplit mean that no host, or more than one, served the VIP when the observation ended.
@@ -93,7 +94,9 @@ func (c *cluster) runTrial(ctx context.Context, f fault) (trial, error) {
 		return trial{}, err
 	}
 	ticks := readCPUTicks()
+	c.trialProbe = p
 	injected, err := c.injectAndObserve(ctx, p, f, holder)
+	c.trialProbe = nil
 	report, stopErr := p.Stop()
 	if err := errors.Join(err, stopErr); err != nil {
 		return trial{}, err
