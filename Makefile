@@ -97,7 +97,7 @@ overlay:
 	@$(WORLD)/overlay/generate .cache/overlay
 
 # The simulator's tests run as a program of their own, because `go test` would hide their progress and statistics.
-SIMULATE := cd $(WORLD) && $(CURDIR)/.cache/world.test -world.exact -test.timeout 1h
+SIMULATE := cd $(WORLD) && "$(CURDIR)/.cache/world.test" -world.exact -test.timeout 1h
 simulator: overlay
 	$(TEST) $(OVERLAY) -c -o .cache/world.test ./$(WORLD)
 

@@ -14,6 +14,7 @@ jobs:
     timeout-minutes: 360
     steps:
     - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git make
+    - run: git config --system --add safe.directory '*' # The checkout belongs to another user.
     - uses: mamba-org/setup-micromamba@v2
     - uses: actions/checkout@v6
       with: {fetch-depth: 0}
