@@ -16,7 +16,8 @@ TEST := go test -timeout 1h -vet=off -ldflags=-s
 
 .DEFAULT_GOAL := help
 .PHONY: help build install package release keep repository lint demo chaos fuzz bench compare setup clean
-.PHONY: test in-real-time in-virtual-time test-unit test-race test-pure test-world test-scenarios test-schedules test-e2e
+.PHONY: test in-real-time in-virtual-time test-unit test-race test-pure test-importer test-e2e
+.PHONY: test-world test-scenarios test-schedules
 .PHONY: test-long long-world long-e2e long-race long-arm long-searches long-bare test-release overlay simulator search replay
 
 help: ## list the targets
@@ -65,6 +66,7 @@ test: ## run all but the long tests; those that need root are skipped without it
 in-real-time:
 	@$(MAKE) --no-print-directory test-race
 	@$(MAKE) --no-print-directory test-e2e
+	@$(MAKE) --no-print-directory test-importer
 
 in-virtual-time:
 	@chrt --idle 0 $(MAKE) --no-print-directory test-world test-pure
@@ -73,11 +75,13 @@ in-virtual-time:
 test-unit: ## test the packages, with the race detector, and clusters in virtual time
 	@.ci/setup test
 	@$(MAKE) --no-print-directory -j3 --output-sync=target test-race test-world test-pure
+	@$(MAKE) --no-print-directory test-importer
 
 # These packages are pure functions and searches, or run on one thread in virtual time. The race detector makes them
 # ten times slower, so only test-long uses it on them.
 WORLD := cluster/internal/world
-PURE := cluster/core/promise cluster/control/placement cluster/core/state cluster/spec cmd/vipctl/importer
+PURE := cluster/core/promise cluster/control/placement cluster/core/state cluster/spec
+IMPORTER := cmd/vipctl/importer
 PACKAGES = $(shell PATH="$(PATH)" go list ./...)
 UNIT = $(filter-out vipd/e2e vipd/e2e/%,$(PACKAGES))
 
@@ -85,10 +89,15 @@ UNIT = $(filter-out vipd/e2e vipd/e2e/%,$(PACKAGES))
 RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=100 $(TEST) -race
 
 test-race:
-	$(RACE) -p 3 -parallel 8 -skip '^TestLong' $(filter-out vipd/$(WORLD) $(PURE:%=vipd/%),$(UNIT))
+	$(RACE) -p 3 -parallel 8 -skip '^TestLong' $(filter-out $(addprefix vipd/,$(WORLD) $(PURE) $(IMPORTER)),$(UNIT))
 
 test-pure:
 	$(TEST) -p 2 -parallel 8 -skip '^TestLong' $(PURE:%=./%)
+
+# One of these tests runs keepalived with hundreds of instances, which can stall a CPU for seconds. No test in real time may
+# run beside it.
+test-importer:
+	$(TEST) -parallel 8 ./$(IMPORTER)
 
 # With the overlay, a seed determines a whole simulated run.
 OVERLAY := -overlay .cache/overlay/overlay.json
@@ -140,7 +149,7 @@ long-e2e: package
 long-race: overlay
 	@.ci/setup test
 	$(RACE) $(OVERLAY) -timeout 3h -skip '^TestLong' ./$(WORLD) -world.exact
-	$(RACE) -skip '^TestLong' $(PURE:%=./%)
+	$(RACE) -skip '^TestLong' $(PURE:%=./%) ./$(IMPORTER)
 
 long-arm:
 	@.ci/setup long
@@ -148,7 +157,7 @@ long-arm:
 
 long-searches:
 	@.ci/setup test
-	$(TEST) ./cmd/vipctl/importer -run Grammar -grammar.for=5m
+	$(TEST) ./$(IMPORTER) -run Grammar -grammar.for=5m
 	$(TEST) -timeout 3h -run . ./cluster/core/promise -clusters 2000
 
 # This follows the README on a bare Debian.
