@@ -20,9 +20,11 @@ const (
 	checkpointPath = "bin/comparison-checkpoint.json"
 )
 
-// cutFactor multiplies the runs of the cut in a serial run of the whole table. The pages lead with that fault, and its downtime
-// varies by a whole advertisement interval, so a few runs could rank two similar settings wrongly.
-const cutFactor = 5
+// variableFaults have a downtime that varies by a whole interval of advertisements or checks, so a few runs could rank two
+// similar settings wrongly. A serial run of the whole table multiplies their runs by variableFactor.
+var variableFaults = []fault{cableCut, deadService}
+
+const variableFactor = 5
 
 // comparisonOptions holds the flags of `bench compare`.
 type comparisonOptions struct {
@@ -63,7 +65,8 @@ func runComparison(ctx context.Context, args []string, logger *log.Logger) error
 	isWholeTable := o.products == "" && o.faults == ""
 	if isWholeTable && !r.results.Concurrent {
 		r.checkpoint = checkpointPath
-		allJobs = append(allJobs, r.trialJobs([]fault{cableCut}, cutFactor*o.runs)[o.runs:]...)
+		isScheduled := func(j job) bool { return j.round < o.runs }
+		allJobs = append(allJobs, slices.DeleteFunc(r.trialJobs(variableFaults, variableFactor*o.runs), isScheduled)...)
 	}
 	if o.resume {
 		err = r.resume()
@@ -108,9 +111,13 @@ func (o comparisonOptions) command() string {
 }
 
 // batches puts the jobs that need a health check in clusters of their own, so that the check does not affect the others. Slow
-// products skip the additional cuts.
+// products skip the additional runs of variableFaults, and products without a check skip those of the dead service.
 func (o comparisonOptions) batches(settings []setting, jobs []job) []batch {
-	checkedJobs := slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return !j.needsCheck })
+	jobsFor := func(needsCheck, skipsAdditional bool) []job {
+		return slices.DeleteFunc(slices.Clone(jobs), func(j job) bool {
+			return j.needsCheck != needsCheck || (skipsAdditional && j.round >= o.runs)
+		})
+	}
 	together := 1
 	if o.timeLimit > 0 {
 		together = len(settings)
@@ -118,14 +125,14 @@ func (o comparisonOptions) batches(settings []setting, jobs []job) []batch {
 	var batches []batch
 	for plain := range slices.Chunk(settings, together) {
 		isSlow := slices.ContainsFunc(plain, func(s setting) bool { return s.labs > 1 })
-		plainJobs := slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return j.needsCheck || (isSlow && j.round >= o.runs) })
+		_, hasCheck := plain[0].product.(serviceChecker)
 		var checked []setting
 		for _, s := range plain {
 			checked = append(checked, s.withServiceCheck())
 		}
 		batches = append(batches,
-			batch{settings: plain, jobs: plainJobs, timeLimit: o.timeLimit},
-			batch{settings: checked, jobs: checkedJobs, timeLimit: o.timeLimit / 10})
+			batch{settings: plain, jobs: jobsFor(false, isSlow), timeLimit: o.timeLimit},
+			batch{settings: checked, jobs: jobsFor(true, isSlow || !hasCheck), timeLimit: o.timeLimit / 10})
 	}
 	return batches
 }

@@ -44,6 +44,7 @@ const (
 
 var (
 	cableCut    = fault{id: "cut", title: "The holder is cut off, and keeps its carrier", inject: cutCable, timesClients: true}
+	deadService = fault{id: "service", title: "The service dies", inject: killService, killsService: true}
 	cleanStop   = fault{id: "stop", title: "The daemon is stopped cleanly", inject: stopCleanly, mustMove: true, timesClients: true}
 	plannedMove = fault{id: "move", title: "An operator moves the VIP", inject: moveVIP, mustMove: true, timesClients: true}
 )
@@ -69,7 +70,7 @@ var (
 		{id: "reconnect", title: "That cut is repaired", prepare: failOverAfter(cutCable), inject: rejoin, transient: true},
 		{id: "pull", title: "The holder's cable is pulled", inject: pullCable, timesClients: true},
 		{id: "replug", title: "That cable is plugged in", prepare: failOverAfter(pullCable), inject: rejoin, transient: true},
-		{id: "service", title: "The service dies", inject: killService, killsService: true},
+		deadService,
 		{id: "partition", title: "The holder is partitioned, but clients reach it", inject: partitionHolder},
 		{id: "kill", title: "All processes are killed", inject: killAll},
 		{id: "crash", title: "The protocol's process is killed", inject: killProtocolProcess},
