@@ -201,8 +201,8 @@ func TestTwoAutomaticRejoins(t *testing.T) {
 	})
 }
 
-// A host that has been admitted again does not come back after its removal, even if it had not acted on the admission
-// before it went down.
+// A host with a damaged data directory rejoins by itself. If the operator then removes that host, it must stay removed, even
+// if it lost power before it had finished rejoining.
 func TestRemovalAfterAutomaticRejoin(t *testing.T) {
 	need.Time(t)
 	for _, runsFor := range []time.Duration{0, 30 * time.Second} {

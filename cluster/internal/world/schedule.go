@@ -21,8 +21,8 @@ const (
 )
 
 // playRandomSchedules plays schedules of random faults. With checks, the groups have health checks, hooks and probes of
-// the service network, and all of these fail too. It returns how many it has played, which is less than count if a
-// rollback has made the rest meaningless.
+// the service network, and all of these fail too. The result is the number of schedules that were played. The cluster is
+// abandoned early if the rollback of a disk has damaged it beyond what vipd promises to repair.
 func (w *World) playRandomSchedules(count int, checks bool) (played int) {
 	o := newOperator(w, checks)
 	if checks {
