@@ -198,22 +198,25 @@ fuzz: ## run every fuzz target for FUZZTIME (30s) each
 	@.ci/setup build
 	.ci/fuzz $(FUZZTIME)
 
+# The hosts' files must be on a disk, or writes and memory pressure cannot be measured. On Debian 13, /tmp is in memory.
+BENCH := TMPDIR=/var/tmp VIPD_BIN=$(CURDIR)/bin bin/bench
+
 bench: ## measure vipd beside keepalived and write docs/benchmarks.md (needs root; about 20 minutes)
 	@[ "$$(id -u)" = 0 ] || { echo "make bench creates network namespaces: run it as root" >&2; exit 1; }
 	@.ci/setup bench
 	@$(MAKE) --no-print-directory build
 	$(BUILD) -o bin/bench ./e2e/bench
-	VIPD_BIN=$(CURDIR)/bin bin/bench benchmark
+	$(BENCH) benchmark
 
 # PRODUCTS and FAULTS select single cells, by the names in docs/comparison.md. The page is then left alone.
 # QUICK=1 runs all products at the same time, and repeats the faults only until FOR has passed.
 RUNS ?= 3
-compare: ## compare vipd with five alternatives and write docs/comparison.md (needs root; hours, or 10 minutes with QUICK=1)
+compare: ## compare vipd with five alternatives and write docs/comparison.md (needs root; hours, or 15 minutes with QUICK=1)
 	@[ "$$(id -u)" = 0 ] || { echo "make compare creates network namespaces: run it as root" >&2; exit 1; }
 	@.ci/setup compare
 	@$(MAKE) --no-print-directory build
 	$(BUILD) -o bin/bench ./e2e/bench
-	VIPD_BIN=$(CURDIR)/bin bin/bench compare $(if $(QUICK),-quick $(FOR)) $(if $(RESUME),-resume) \
+	$(BENCH) compare $(if $(QUICK),-quick $(FOR)) $(if $(RESUME),-resume) \
 		-runs "$(RUNS)" -products "$(PRODUCTS)" -faults "$(FAULTS)"
 
 setup: ## install the prerequisites of all targets

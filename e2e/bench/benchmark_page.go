@@ -36,7 +36,7 @@ func (v benchmarkView) Downtime() table {
 		var all cell
 		for _, f := range benchmarkedFaults {
 			c := v.Results.cell(s.id, f.id)
-			row = append(row, medianAndWorst(c))
+			row = append(row, c.medianAndWorst())
 			all = append(all, c...)
 		}
 		t = append(t, append(row, runsPerCell(v.Results, s, benchmarkedFaults), runsWithTwoHolders(all)))
@@ -51,7 +51,7 @@ func (v benchmarkView) Crowd() table {
 		row := []string{benchmarkLabels[s.id]}
 		for _, f := range crowdedFaults {
 			c := v.Results.cell(s.id, f.id)
-			row = append(row, medianAndWorst(c), c.connections())
+			row = append(row, c.medianAndWorst(), c.connections())
 		}
 		t = append(t, row)
 	}
@@ -64,12 +64,7 @@ func (v benchmarkView) MassFailover() table {
 	for _, addresses := range addressCounts {
 		row := []string{fmt.Sprint(addresses)}
 		for _, s := range massFailoverSettings("", addresses) {
-			c := v.Results.cell(s.id, massFailoverID)
-			text := medianAndWorst(c)
-			if down := c.where(func(t trial) bool { return t.EndedDown }); len(down) > 0 {
-				text += ", some stayed **down**" + c.share(down)
-			}
-			row = append(row, text)
+			row = append(row, v.Results.cell(s.id, massFailoverID).medianAndWorst())
 		}
 		t = append(t, row)
 	}
@@ -81,9 +76,9 @@ func (v benchmarkView) Idle() table {
 	t := table{{"", "CPU (of one core)", "CPU, busiest host", "Memory", "Packets per second", "Traffic", "Disk writes"}}
 	addRow := func(label string, costs []idleCost) {
 		cost := meanCost(costs)
-		traffic := fmt.Sprintf("%.1f kB/s", cost.Bytes/1000)
-		packets := fmt.Sprintf("%.0f", cost.Packets)
-		written := fmt.Sprintf("%.0f MB a day", cost.Written*(24*time.Hour).Seconds()/1e6)
+		traffic := cost.format("%.1f kB/s", cost.Bytes/1000)
+		packets := cost.format("%.0f", cost.Packets)
+		written := cost.format("%.0f MB a day", cost.Written*(24*time.Hour).Seconds()/1e6)
 		t = append(t, []string{label, formatCPU(cost), formatCPU(busiest(costs)), formatMemory(cost), packets, traffic, written})
 	}
 	for _, s := range v.settings.failover {
@@ -102,7 +97,8 @@ func (v benchmarkView) DefaultCost() string {
 // WitnessMonthly returns the witness's traffic in 30 days.
 func (v benchmarkView) WitnessMonthly() string {
 	const month = 30 * 24 * time.Hour
-	return fmt.Sprintf("%.0f GB", meanCost(v.witness()).Bytes*month.Seconds()/1e9)
+	cost := meanCost(v.witness())
+	return cost.format("%.0f GB", cost.Bytes*month.Seconds()/1e9)
 }
 
 func (v benchmarkView) witness() []idleCost {
@@ -119,7 +115,7 @@ func (v benchmarkView) Scale() table {
 		costs := v.Results.idleCosts(s.id)
 		cuts := v.Results.cell(s.id, cableCut.id)
 		t = append(t, []string{
-			fmt.Sprint(s.hosts), medianAndWorst(cuts), runsWithTwoHolders(cuts),
+			fmt.Sprint(s.hosts), cuts.medianAndWorst(), runsWithTwoHolders(cuts),
 			formatCPU(meanCost(costs)), formatCPU(busiest(costs)), formatMemory(meanCost(costs)),
 		})
 	}
@@ -134,13 +130,6 @@ func busiest(costs []idleCost) (most idleCost) {
 		}
 	}
 	return most
-}
-
-func medianAndWorst(c cell) string {
-	if len(c) == 0 {
-		return notMeasured
-	}
-	return fmt.Sprintf("%s (%s)", formatDuration(c.medianDowntime()), formatDuration(c.worstDowntime()))
 }
 
 func runsWithTwoHolders(c cell) string {

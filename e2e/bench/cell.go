@@ -46,10 +46,30 @@ func (c cell) summary(f fault) string {
 
 // median formats the median downtime.
 func (c cell) median() string {
+	return c.describeDowntime(func(recovered cell) string { return formatDuration(recovered.medianDowntime()) })
+}
+
+// medianAndWorst formats the median downtime and, in parentheses, the worst.
+func (c cell) medianAndWorst() string {
+	return c.describeDowntime(func(recovered cell) string {
+		return fmt.Sprintf("%s (%s)", formatDuration(recovered.medianDowntime()), formatDuration(recovered.worstDowntime()))
+	})
+}
+
+// describeDowntime formats the trials in which the VIP came back, and counts the others. Their downtime tells only how long
+// they were observed.
+func (c cell) describeDowntime(format func(recovered cell) string) string {
 	if len(c) == 0 {
 		return notMeasured
 	}
-	return formatDuration(c.medianDowntime())
+	var parts []string
+	if recovered := c.where(func(t trial) bool { return !t.EndedDown }); len(recovered) > 0 {
+		parts = append(parts, format(recovered))
+	}
+	if down := c.where(func(t trial) bool { return t.EndedDown }); len(down) > 0 {
+		parts = append(parts, "**down**"+c.share(down))
+	}
+	return strings.Join(parts, ", ")
 }
 
 // connections describes what happened to the open TCP connections.

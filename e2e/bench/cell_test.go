@@ -28,6 +28,17 @@ func TestSummaryOfMixedRuns(t *testing.T) {
 	}
 }
 
+// A run in which the VIP stayed down has no failover time.
+func TestMedianLeavesOutRunsThatStayedDown(t *testing.T) {
+	down := trial{Downtime: 3 * time.Second, EndedDown: true}
+	if got, want := (cell{{Downtime: time.Second}, down, down}).medianAndWorst(), "1.0 s (1.0 s), **down** (2/3)"; got != want {
+		t.Errorf("median and worst = %q, want %q", got, want)
+	}
+	if got, want := (cell{down}).median(), "**down**"; got != want {
+		t.Errorf("median = %q, want %q", got, want)
+	}
+}
+
 func TestConnections(t *testing.T) {
 	runs := cell{{Connection: hung}, {Connection: reset, ToldAfter: time.Second}, {Connection: hung}}
 	if got, want := runs.connections(), "reset after 1.0 s (1/3), hangs (2/3)"; got != want {

@@ -157,19 +157,21 @@ func (c *cluster) settle(ctx context.Context) (*machine, error) {
 	}
 	var holder *machine
 	err := c.watch(func(p *probe.Probe) (err error) {
-		if holder, err = c.awaitReady(ctx, p); err != nil {
-			return fmt.Errorf("%w: %w", errUnsettled, err)
-		}
-		return nil
+		holder, err = c.awaitReady(ctx, p)
+		return err
 	})
 	return holder, err
 }
 
-// awaitReady waits until the cluster is ready and has a single holder, and returns that holder.
-func (c *cluster) awaitReady(ctx context.Context, p *probe.Probe) (holder *machine, err error) {
-	err = c.retry(ctx, func() error {
+// awaitReady waits until the cluster is ready and has a single holder, and returns that holder. After a timeout, the error is
+// errUnsettled, unless a machine has failed to boot, which is the lab's fault.
+func (c *cluster) awaitReady(ctx context.Context, p *probe.Probe) (*machine, error) {
+	var holder *machine
+	var bootErr error
+	err := c.retry(ctx, func() error {
 		// A machine may be fenced well after the fault.
 		if err := c.bootMissing(ctx); err != nil {
+			bootErr = err
 			return err
 		}
 		if err := sleep(ctx, 2*holderLookback); err != nil {
@@ -188,7 +190,14 @@ func (c *cluster) awaitReady(ctx context.Context, p *probe.Probe) (holder *machi
 		}
 		return nil
 	})
-	return holder, err
+	switch {
+	case err == nil:
+		return holder, nil
+	case bootErr != nil:
+		return nil, fmt.Errorf("boot: %w", bootErr)
+	default:
+		return nil, fmt.Errorf("%w: %w", errUnsettled, err)
+	}
 }
 
 // watch calls do with a running probe. During a trial that is the trial's own, because two probes would take each other's ARP

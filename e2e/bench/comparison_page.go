@@ -36,11 +36,10 @@ func (v comparisonView) Tuned() table {
 // Special returns the table of the other settings.
 func (v comparisonView) Special() table { return v.table(func(s setting) bool { return s.isSpecial }) }
 
-// ByTolerance returns the failover times of vipd, keepalived and Pacemaker, sorted by the pause that they tolerate. It leaves
-// out keepalived with BFD, which is not set up for speed.
+// ByTolerance returns the failover times of vipd, keepalived and Pacemaker, sorted by the pause that they tolerate.
 func (v comparisonView) ByTolerance() table {
 	settings := slices.DeleteFunc(slices.Clone(v.settings), func(s setting) bool {
-		return s.id == "keepalived:bfd" || !slices.Contains([]string{"vipd", "keepalived", "pacemaker"}, productName(s.id))
+		return s.isUntuned || !slices.Contains([]string{"vipd", "keepalived", "pacemaker"}, productName(s.id))
 	})
 	slices.SortStableFunc(settings, func(a, b setting) int {
 		return cmp.Compare(v.Results.LongestPause[a.id], v.Results.LongestPause[b.id])

@@ -27,6 +27,14 @@ type idleCost struct {
 	Written float64 `json:"written"`
 }
 
+// format formats a figure that is derived from the cost. The zero value stands for a measurement that has failed.
+func (c idleCost) format(format string, figure float64) string {
+	if c == (idleCost{}) {
+		return notMeasured
+	}
+	return fmt.Sprintf(format, figure)
+}
+
 // usage is a snapshot of a machine's counters.
 type usage struct {
 	at             time.Time

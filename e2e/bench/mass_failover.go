@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -42,17 +40,11 @@ func (c *cluster) failOverAll(ctx context.Context, addresses int) (trial, error)
 	if err != nil {
 		return trial{}, err
 	}
-	err = c.retry(ctx, func() error {
-		out, err := holder.output(ctx, "ip -4 -o address show dev eth0 | wc -l")
-		if want := strconv.Itoa(addresses + 1); err == nil && strings.TrimSpace(out) != want {
-			return fmt.Errorf("%s has %s of %s addresses", holder, strings.TrimSpace(out), want)
-		}
-		return err
-	})
+	err = c.retry(ctx, func() error { return c.checkHoldsAll(ctx, holder, addresses) })
 	if err := errors.Join(err, sleep(ctx, 2*idleWarmUp)); err != nil { // Both products repeat their announcements for 5 s.
 		return trial{}, err
 	}
-	if err := c.product.ready(ctx, c, holder); err != nil {
+	if err := errors.Join(c.product.ready(ctx, c, holder), c.checkHoldsAll(ctx, holder, addresses)); err != nil {
 		return trial{}, fmt.Errorf("the idle cluster did not stay healthy: %w", err)
 	}
 	capture, err := captureARP(c.lab.Client)
@@ -80,6 +72,24 @@ func (c *cluster) failOverAll(ctx context.Context, addresses int) (trial, error)
 	}
 	t.EndedDown = len(announced) < addresses
 	return t, nil
+}
+
+// checkHoldsAll returns an error unless the holder has a number of VIPs, and no other machine has any.
+func (c *cluster) checkHoldsAll(ctx context.Context, holder *machine, addresses int) error {
+	for _, m := range c.machines {
+		want := 1 // its own address
+		if m == holder {
+			want += addresses
+		}
+		out, err := m.output(ctx, "ip -4 -o address show dev eth0 | wc -l")
+		if err != nil {
+			return err
+		}
+		if got := leadingNumber(out); got != want {
+			return fmt.Errorf("%s has %d addresses instead of %d", m, got, want)
+		}
+	}
+	return nil
 }
 
 // arpCapture receives the ARP packets of a host, with the kernel's timestamps.

@@ -153,9 +153,9 @@ func formatRange(low, high int) string {
 
 func formatCPU(cost idleCost) string {
 	if cost.CPU < 0.095 {
-		return fmt.Sprintf("%.2f %%", cost.CPU)
+		return cost.format("%.2f %%", cost.CPU)
 	}
-	return fmt.Sprintf("%.1f %%", cost.CPU)
+	return cost.format("%.1f %%", cost.CPU)
 }
 
-func formatMemory(cost idleCost) string { return fmt.Sprintf("%.0f MiB", float64(cost.MemoryKiB)/1024) }
+func formatMemory(cost idleCost) string { return cost.format("%.0f MiB", float64(cost.MemoryKiB)/1024) }

@@ -25,6 +25,9 @@ func TestRenderIncompleteResults(t *testing.T) {
 				t.Errorf("%s.md does not contain %q", p.name, want)
 			}
 		}
+		if strings.Contains(document, " 0 MiB") {
+			t.Errorf("%s.md shows a cost that was not measured as zero", p.name)
+		}
 		if err := xml.Unmarshal([]byte(files["docs/"+p.name+".svg"]), &struct{}{}); err != nil {
 			t.Errorf("%s.svg: %v", p.name, err)
 		}

@@ -62,6 +62,8 @@ type setting struct {
 	hosts int
 	// isSpecial puts the setting in a table of its own, because it differs from the default in more than speed.
 	isSpecial bool
+	// isUntuned leaves the setting out where failover times are compared, because it shows something other than speed.
+	isUntuned bool
 }
 
 // withServiceCheck returns the setting with a health check, if its product has such a thing.
@@ -102,7 +104,7 @@ func comparedSettings(bin string) []setting {
 			window: 9 * time.Second, listingInterval: time.Second,
 		},
 		{id: "keepalived:400ms", product: keepalived{advert: 400 * time.Millisecond}, isSpecial: true, window: 3 * time.Second},
-		{id: "keepalived:bfd", product: keepalived{bfd: true}, isSpecial: true, window: 6 * time.Second},
+		{id: "keepalived:bfd", product: keepalived{bfd: true}, isSpecial: true, isUntuned: true, window: 6 * time.Second},
 	}
 }
 
