@@ -277,8 +277,8 @@ func (n *Node) awaitMembership(
 	n.joinAttempt = rand.Text() // The next join must not pass for a retry of this one.
 	n.mu.Unlock()
 
-	progress("joined; waiting for a lease")
-	if err := awaitFirstLease(ctx, m, already); err != nil {
+	progress("waiting for a lease (" + n.describeLeasePort() + ")")
+	if err := n.awaitFirstLease(ctx, m, already); err != nil {
 		return api.MemberResult{}, err
 	}
 	progress("waiting until this node has caught up and votes")
@@ -297,7 +297,7 @@ func (n *Node) awaitMembership(
 }
 
 // awaitFirstLease waits for a lease. A node that already was a member waits only for regroupTimeout.
-func awaitFirstLease(ctx context.Context, m *wiring.Member, already bool) error {
+func (n *Node) awaitFirstLease(ctx context.Context, m *wiring.Member, already bool) error {
 	waitCtx := ctx
 	if already {
 		var cancel context.CancelFunc
@@ -314,7 +314,12 @@ func awaitFirstLease(ctx context.Context, m *wiring.Member, already bool) error 
 		return fmt.Errorf("this node has found the cluster, and continues by itself as soon as there is a quorum; "+
 			"if other hosts have new addresses too, run the same command there: %w", err)
 	}
-	return fmt.Errorf("this node is a member, but has no lease yet: %w", err)
+	return fmt.Errorf("this node is a member, but has no lease yet (%s): %w", n.describeLeasePort(), err)
+}
+
+// describeLeasePort names the usual reason why a node that has joined over TCP gets no lease.
+func (n *Node) describeLeasePort() string {
+	return fmt.Sprintf("UDP port %d, gossip_port, must be open in both directions", n.options.GossipPort)
 }
 
 // hasFinalRole reports whether the leader has no reason left to promote a new node.

@@ -136,7 +136,8 @@ func (h handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Pr
 	})
 	if err != nil {
 		return api.MemberResult{}, fmt.Errorf("the role was saved, but %s does not have it yet; "+
-			"a node is promoted once it is alive, has caught up, and its startup wait is over: %w", r.Node, err)
+			"a node is promoted once it has a lease, has caught up, and its startup wait is over; "+
+			"a voter is demoted once the others have a quorum without it: %w", r.Node, err)
 	}
 	view := h.Replica.View()
 	return api.MemberResult{Node: r.Node, Role: string(view.RoleOf(r.Node)), Voters: view.Voters.Names}, nil

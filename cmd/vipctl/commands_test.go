@@ -185,7 +185,7 @@ func TestCommands(t *testing.T) {
 		{name: "token without a cluster", args: "token", daemon: &daemon{refuse: "this node belongs to no cluster"}},
 		{
 			name: "join from standard input", args: "join -", stdin: "  vipd1-c2VjcmV0\n",
-			daemon: &daemon{progress: []string{"asking n1 to admit this node", "joined; waiting for a lease"}},
+			daemon: &daemon{progress: []string{"asking n1 to admit this node", "waiting for a lease"}},
 		},
 		{name: "join from a file", args: "join --file testdata/token"},
 		{name: "join from a missing file", args: "join --file testdata/none"},

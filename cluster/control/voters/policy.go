@@ -24,7 +24,7 @@ type Member struct {
 	Role     state.Role // chosen by an operator, or state.Auto
 	IsLeader bool
 	Leaving  bool // being removed from the cluster
-	Live     bool // its daemon is running
+	Live     bool // its daemon is running and, as far as is known, takes part in leases
 	Ready    bool // live, caught up, past its startup wait, and reachable from the leader
 	Dead     bool // down for long enough to be replaced
 }

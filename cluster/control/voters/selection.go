@@ -124,6 +124,12 @@ func (s *Selection) isReachable(cluster health.Cluster, name string) bool {
 	return cluster.IsCurrent(name) && s.Raft.Reaches(name)
 }
 
+// isCutOffFromLeases reports whether a member gets no lease although the leader does. Typically a firewall drops the datagrams
+// to that member, whose own datagrams and connections make it look alive. It could not grant a lease either.
+func isCutOffFromLeases(cluster health.Cluster, name string) bool {
+	return cluster.Report(name).NoLease && !cluster.Own().NoLease
+}
+
 // isPastStartupWait reports whether the registered daemon of a live member has reported the end of its startup wait.
 func isPastStartupWait(cluster health.Cluster, name string) bool {
 	report := cluster.Report(name)
@@ -202,12 +208,13 @@ func (s *Selection) members(cluster health.Cluster, servers map[string]state.Rol
 	for name, role := range servers {
 		node := view.Nodes[name]
 		report := cluster.Report(name)
+		isWorking := node.Live() && !isCutOffFromLeases(cluster, name)
 		m := Member{
 			Name:     name,
 			IsVoter:  role == state.Voter,
 			IsLeader: name == cluster.Self,
 			Leaving:  node == nil || node.Leaving,
-			Live:     node.Live(),
+			Live:     isWorking,
 		}
 		if node != nil {
 			m.Role = node.Wanted
@@ -215,7 +222,7 @@ func (s *Selection) members(cluster health.Cluster, servers map[string]state.Rol
 			m.Live = m.Live || (node.Leaving && s.isReachable(cluster, name))
 		}
 		isCaughtUp := report.Applied >= view.Voters.Index
-		m.Ready = node.Live() && isCaughtUp && isPastStartupWait(cluster, name) && s.isReachable(cluster, name)
+		m.Ready = isWorking && isCaughtUp && isPastStartupWait(cluster, name) && s.isReachable(cluster, name)
 		since, absent := s.absentSince[name]
 		m.Dead = absent && cluster.Now.Sub(since) >= view.Voting.ReplaceDelay()
 		members = append(members, m)

@@ -26,6 +26,7 @@ func TestSelection(t *testing.T) {
 		lags     string // a node that has not caught up
 		waits    string // a node in its startup wait
 		dead     string // a node that is not running
+		noLease  string // the nodes that report no lease
 		want     string // the log message, or "" if nothing happens
 		changes  bool
 	}{
@@ -43,6 +44,11 @@ func TestSelection(t *testing.T) {
 		{name: "a lagging learner is not promoted", members: "ab", voters: "a", learners: "b", lags: "b"},
 		{name: "a learner is not promoted during its startup wait", members: "ab", voters: "a", learners: "b", waits: "b"},
 		{name: "no promotion during the startup wait of a voter", members: "abc", voters: "ab", learners: "c", waits: "b"},
+		{name: "a learner without a lease is not promoted", members: "ab", voters: "a", learners: "b", noLease: "b"},
+		{
+			name: "a promotion may restore a quorum", members: "abc", voters: "ab", learners: "c", noLease: "abc",
+			want: "promoting a learner to voter c", changes: true,
+		},
 		{name: "a stopped learner is not promoted", members: "ab", voters: "a", learners: "b", dead: "b"},
 		{
 			name: "the learner that has caught up is promoted", members: "abc", voters: "a", learners: "bc", lags: "b",
@@ -68,6 +74,7 @@ func TestSelection(t *testing.T) {
 			want: "removing a member from the configuration b", changes: true,
 		},
 		{name: "no voter leaves if that costs the quorum", members: "ac", voters: "abc", dead: "c"},
+		{name: "a voter without a lease does not count for the quorum", members: "ac", voters: "abc", noLease: "c"},
 		{
 			name: "the only voter is replaced before it leaves", members: "b", voters: "a", learners: "b",
 			want: "promoting a learner to voter b", changes: true,
@@ -90,7 +97,8 @@ func TestSelection(t *testing.T) {
 				if name == c.lags {
 					applied--
 				}
-				parttest.Deliver(t, s.Health, name, health.Report{Applied: applied, StartupWait: name == c.waits})
+				report := health.Report{Applied: applied, StartupWait: name == c.waits, NoLease: strings.Contains(c.noLease, name)}
+				parttest.Deliver(t, s.Health, name, report)
 			}
 			s.Configuration = fakeConfiguration{isDelayed: c.delayed}
 			roles := map[string]state.Role{}

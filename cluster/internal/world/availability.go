@@ -17,7 +17,8 @@ import (
 //     only for the moment of a handover.
 //  3. A group leaves a holder whose service or switch port has failed, if a healthy host could take it.
 //
-// exceptions.go computes when the rules do not apply.
+// exceptions.go computes when the rules do not apply. A loss of quorum is such a time, so checkNewVoters makes sure that the
+// cluster does not bring one about by itself.
 
 const (
 	// checkInterval is the interval at which the rules are evaluated.
@@ -35,6 +36,9 @@ const (
 	// portFailoverTime limits the time from the failure of a switch port until its group moves. It is keepalived's
 	// failover time with default settings.
 	portFailoverTime = 3600 * time.Millisecond
+
+	// voterChangeTime limits the time from the leader's choice of new voters until the commit, including an election.
+	voterChangeTime = 15 * time.Second
 )
 
 // groupHistory is what the availability check remembers about a group.
@@ -97,6 +101,7 @@ func (w *World) startAvailabilityCheck() {
 	for _, h := range w.hosts {
 		h.faults = hostHistory{
 			member: h.faults.member, clusterID: h.faults.clusterID, isUp: h.faults.isUp, hasSavedGrants: h.faults.hasSavedGrants,
+			couldReceiveAt: h.faults.couldReceiveAt,
 		}
 	}
 	for _, ip := range w.addresses() {
@@ -195,6 +200,21 @@ func (w *World) checkAvailability(takeSample bool) bool {
 		}
 	}
 	return true
+}
+
+// checkNewVoters fails the scenario if the former voters had a working quorum, and every quorum of the new ones has a host that
+// had long stopped receiving datagrams. Such a host looks alive, because it still sends them. The caller holds mu.
+func (w *World) checkNewVoters(formerQuorums [][]*Host) {
+	chosenAfter := time.Now().Add(-voterChangeTime)
+	hasWorked := func(quorum []*Host) bool {
+		return !slices.ContainsFunc(quorum, func(h *Host) bool { return w.apartAt(h, quorum).After(chosenAfter) })
+	}
+	mayWork := func(quorum []*Host) bool {
+		return !slices.ContainsFunc(quorum, func(h *Host) bool { return h.faults.couldReceiveAt.Before(chosenAfter) })
+	}
+	if !w.safetyOnly && slices.ContainsFunc(formerQuorums, hasWorked) && !slices.ContainsFunc(w.history.quorums, mayWork) {
+		w.fail("the new voters %v have no quorum that receives datagrams", w.history.view.Voters.Names)
+	}
 }
 
 // sampleRules records which rules would report a violation now.

@@ -71,6 +71,8 @@ type hostHistory struct {
 	outdatedSince time.Time // since when the node has not known the current voters; zero while it does
 	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
 
+	couldReceiveAt time.Time // BlockUDP was not in effect
+
 	nonVoterAt time.Time // the node was not among the committed voters
 	// claimants are the successors that may have a grant from this node by mistake; see sampleClaimants.
 	claimants    []*Host
@@ -188,9 +190,13 @@ func (w *World) sampleView() {
 			h.faults.lapsedAt = latest(h.faults.lapsedAt, earliest(time.Now(), w.quorumExcuse(h).until))
 		}
 	}
+	formerQuorums := history.quorums
 	history.quorums = w.quorumsOf(view.Voters.Names)
 	if previous == nil {
 		return
+	}
+	if previous.Voters.Index != view.Voters.Index {
+		w.checkNewVoters(formerQuorums)
 	}
 	// A failover that is in progress continues with the new lease.
 	isRemoved := func(h *Host) bool { return removesWithoutHandover(previous, view, h) }
@@ -284,6 +290,7 @@ func (h *Host) sampleFaults(now time.Time) {
 		h.lostData = false
 	}
 	mark(&history.lostDataAt, h.lostData)
+	mark(&history.couldReceiveAt, h.udpBlocked == 0)
 	mark(&history.nonVoterAt, !h.world.history.view.Votes(h.Name))
 	mark(&history.stalledAt, h.disk.latency >= hangingSync || h.disk.broken != nil || h.tcpBlocked+h.connectBlocked > 0)
 	mark(&history.unregisteredAt, !status.registered)

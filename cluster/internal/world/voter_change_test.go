@@ -102,6 +102,44 @@ func TestUnreachableLearnerIsPassedOver(t *testing.T) {
 	})
 }
 
+// A firewall lets only TCP in on a joining host. With a vote, that host would cost the only other one its quorum.
+func TestHostThatReceivesNoDatagramsJoins(t *testing.T) {
+	for _, setup := range []Setup{{Hosts: 2, Groups: 1}, {Hosts: 2, Groups: 1, Witness: true}} {
+		Play(t, setup, func(w *World) {
+			first, joining := w.Host("a"), w.Host("b")
+			mustCall(joining, api.LeaveRequest{})
+			repair := w.BlockUDP(joining)
+			w.Sleep(voterChangeTime)
+			_, err := callWithin(joinTimeout, joining, api.JoinRequest{Token: w.token(first)})
+			if err == nil || !strings.Contains(err.Error(), "UDP port") {
+				w.Fail("the join does not name the cause: %v", err)
+			}
+			w.stays("g1", first, time.Second)
+			repair()
+			w.Within(settleTimeout, "the new host votes", func() bool { return role(first, joining) != "learner" })
+		})
+	}
+}
+
+// A voter that receives no datagrams is the first to be demoted, and no other voter is demoted if the quorum would then need it.
+func TestVoterThatReceivesNoDatagramsDoesNotCount(t *testing.T) {
+	for _, hosts := range []int{3, 5} {
+		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
+			leader := w.awaitLeader()
+			w.Move("g1", leader)
+			followers := w.Hosts(leader)
+			deaf, healthy := followers[:hosts/2], followers[hosts/2:]
+			for _, h := range deaf {
+				w.BlockUDP(h)
+			}
+			w.Sleep(voterChangeTime)
+			try(leader, api.RoleRequest{Node: healthy[0].Name, Role: "learner"})
+			mustCall(leader, api.VotersRequest{Limit: new(1)})
+			w.stays("g1", leader, 5*time.Second)
+		})
+	}
+}
+
 // A holder relies on the grants of the former voters until the new ones respond. A voter that has just rebooted must not
 // cut that short.
 func TestPromotionRightAfterAVoterHasRebooted(t *testing.T) {
