@@ -257,6 +257,11 @@ func (w *World) followGroup(g *groupHistory) {
 		g.reassignedAt = now
 		g.hasFailedTarget = false
 	}
+	// The leader takes a group from an ineligible holder even if no node can take over. If the commit has to wait for an
+	// election, that holder may have recovered by then.
+	if assignment.Holder == "" && g.holder != nil && now.Sub(w.ineligibleAt(g.holder, g)) < recoveryTime {
+		g.unclaimedAt = now
+	}
 	w.followTarget(g, assignment)
 	for _, h := range w.hosts {
 		w.followPlace(h, g)
