@@ -166,7 +166,7 @@ func (a *address) waiting() *api.Waiting {
 	case a.missingSince.IsZero():
 		return nil
 	case a.configured:
-		w.For = fmt.Sprintf("the address %s (listen): no interface has it", a.at)
+		w.For = fmt.Sprintf("the address %s (listen): no interface has it; if it is wrong, correct the node file and restart vipd", a.at)
 	case a.at.IsValid():
 		w.For = fmt.Sprintf("the address %s, or another one with a default route: no interface has one", a.at)
 	default:

@@ -26,7 +26,7 @@ func TestOwnAddress(t *testing.T) {
 		{"configured and back", address{configured: true, at: a, missingSince: clustertest.At}, true, b, none, ""},
 		{
 			"configured and gone", address{configured: true, at: a}, false, b, none,
-			"the address 10.0.0.1 (listen): no interface has it",
+			"the address 10.0.0.1 (listen): no interface has it; if it is wrong, correct the node file and restart vipd",
 		},
 		{"detected and present", address{at: a}, true, b, none, ""},
 		{"detected and replaced", address{at: a}, false, b, b, ""},

@@ -1,12 +1,15 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
 	"slices"
 	"strings"
 	"testing"
+
+	"golang.org/x/sync/errgroup"
 
 	"vipd/cluster/api"
 	"vipd/cmd/vipctl/doctor"
@@ -66,6 +69,35 @@ func TestPortInUse(t *testing.T) {
 	if slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.About == "port" }) {
 		t.Errorf("doctor reports the member's own ports: %+v", found)
 	}
+}
+
+// A firewall that allows only TCP leaves a joining host without a lease. doctor names the port, and the join completes as soon
+// as that is open.
+func TestJoinWithoutUDP(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 1)
+	first := s.Nodes[0]
+	n, err := s.AddHost(s.Wait(), "newcomer", harness.NodeOptions{})
+	s.Must(err)
+	const rules = "add table inet site; add chain inet site in { type filter hook input priority 0; }; " +
+		"add rule inet site in udp dport 7956 drop"
+	s.Must(n.Host.Command(s.Wait(), "nft", rules).Run())
+	var joining errgroup.Group
+	joining.Go(func() error {
+		_, err := s.Join(s.Context(), n, first)
+		return err
+	})
+
+	s.Await("doctor names the port", func(context.Context) error {
+		found, _ := s.runDoctor(n)
+		namesPort := func(f doctor.Finding) bool { return f.About == "peer" && strings.Contains(f.Remedy, "allow UDP port 7956") }
+		if !slices.ContainsFunc(found, namesPort) {
+			return fmt.Errorf("found %+v", found)
+		}
+		return nil
+	})
+	s.Must(n.Host.Command(s.Wait(), "nft", "delete table inet site").Run())
+	s.Must(joining.Wait())
 }
 
 func TestJoinFromLoopback(t *testing.T) {

@@ -142,7 +142,8 @@ func (m *Member) noQuorumReason(view *state.State) string {
 	}
 	hasLeader := m.Raft.HasLeader()
 	if m.Joiner.Status().Joining || (hasLeader && view.Nodes[m.Self.Node] == nil) {
-		return "it has not finished joining the cluster"
+		return fmt.Sprintf("it has not finished joining the cluster; firewalls must allow TCP port %d (cluster_port), "+
+			"and TCP and UDP port %d (gossip_port)", m.options.ClusterPort, m.options.GossipPort)
 	}
 	voters := m.Raft.VoterNames() // Unlike the view, Raft knows the voters before it has a leader.
 	needed := fmt.Sprintf("it needs %d of the voters %s", promise.Quorum(len(voters)), strings.Join(voters, ", "))

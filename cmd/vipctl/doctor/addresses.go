@@ -34,7 +34,8 @@ func addresses() map[string][]netip.Prefix {
 // cluster.
 func (h Host) checkDuplicates(ctx context.Context) []Finding {
 	return checkAll(h.virtualIPs(), func(u virtualIP) []Finding {
-		if _, err := net.InterfaceByName(u.link); err != nil || u.holder != "" || !h.mayProbe(u) {
+		mayHaveHolder := u.holder != "" || u.isUnknown
+		if _, err := net.InterfaceByName(u.link); err != nil || mayHaveHolder || !h.mayProbe(u) {
 			return nil
 		}
 		ip := u.prefix.Addr()

@@ -59,7 +59,8 @@ type Host struct {
 type virtualIP struct {
 	group, link string
 	prefix      netip.Prefix
-	holder      string // empty if the group has none
+	holder      string // empty if the group has none, or if the daemon cannot tell
+	isUnknown   bool   // the daemon cannot tell
 	probe       bool
 	deprecated  bool // the address is IPv6, and the kernel marks it as deprecated
 	virtualMAC  bool
@@ -145,9 +146,9 @@ func (h Host) virtualIPs() []virtualIP {
 	if h.Spec == nil || h.Status == nil {
 		return nil
 	}
-	holders := map[string]string{}
+	statuses := map[string]api.GroupStatus{}
 	for _, g := range h.Status.Groups {
-		holders[g.Name] = g.Holder
+		statuses[g.Name] = g
 	}
 	var all []virtualIP
 	for _, g := range h.Spec.Groups {
@@ -156,7 +157,8 @@ func (h Host) virtualIPs() []virtualIP {
 				group:      g.Name,
 				link:       a.Interface,
 				prefix:     a.Prefix,
-				holder:     holders[g.Name],
+				holder:     statuses[g.Name].Holder,
+				isUnknown:  statuses[g.Name].State == api.GroupUnknown,
 				probe:      g.Probe,
 				deprecated: a.Prefix.Addr().Is6() && a.PreferredLft != "forever",
 				virtualMAC: g.VRRP != nil && g.VRRP.VirtualMAC,

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"vipd/cluster/api"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 )
@@ -24,6 +25,7 @@ const (
 type peer struct {
 	name         string
 	addr, gossip netip.AddrPort
+	isSilent     bool // the local daemon receives no datagrams from it
 }
 
 // others returns the other nodes of the cluster.
@@ -40,7 +42,8 @@ func (h Host) others() (others []peer) {
 		if err != nil { // The daemon is older than this vipctl.
 			gossip = netip.AddrPortFrom(addr.Addr(), uint16(h.File.GossipPort))
 		}
-		others = append(others, peer{name: n.Name, addr: addr, gossip: gossip})
+		isSilent := n.State == api.Failed || n.State == api.Unreachable
+		others = append(others, peer{name: n.Name, addr: addr, gossip: gossip, isSilent: isSilent})
 	}
 	return others
 }
@@ -61,11 +64,27 @@ func (h Host) checkPeers(ctx context.Context) []Finding {
 	link := linkOf(h.File.Listen)
 	return checkAll(h.others(), func(n peer) []Finding {
 		found := append(h.dial(ctx, n, n.addr), h.dial(ctx, n, n.gossip)...)
+		if len(found) == 0 && n.isSilent {
+			found = append(found, missingDatagrams(n))
+		}
 		if link != nil && n.addr.Addr().Is4() {
 			found = append(found, checkMTU(ctx, n, link)...)
 		}
 		return found
 	})
+}
+
+// missingDatagrams returns the finding for a peer that accepts connections, but is silent over UDP. The kernel accepts
+// connections for a daemon that hangs, too.
+func missingDatagrams(n peer) Finding {
+	return Finding{
+		Severity: Problem,
+		About:    "peer",
+		Text: fmt.Sprintf("%s accepts TCP connections, but no UDP packets arrive from it: "+
+			"probably a firewall drops them, or its daemon hangs", n.name),
+		Remedy: fmt.Sprintf("allow UDP port %d (gossip_port) in both directions, also in firewalls between the hosts, "+
+			"and run vipctl doctor on %s", n.gossip.Port(), n.name),
+	}
 }
 
 // dial reports a port of a peer that does not accept connections.
