@@ -81,7 +81,7 @@ type Outage struct {
 
 // Waiting is a prerequisite that the daemon waits for before it can take part in a cluster.
 type Waiting struct {
-	For   string    `json:"for"` // for example "the address 10.0.0.11 (listen): no interface has it"
+	For   string    `json:"for"` // for example "room on the disk: ..."
 	Since time.Time `json:"since"`
 }
 
@@ -338,6 +338,18 @@ func (r EventsRequest) Wants(e *state.Event) bool {
 type EventsResult struct {
 	// Last is the Seq of the newest event in the history, whether or not it matched. Pass it as After to continue.
 	Last uint64 `json:"last"`
+}
+
+// EventList is what `vipctl events -o json` prints without --follow.
+type EventList struct {
+	Events []ListedEvent `json:"events"`
+	Last   uint64        `json:"last"` // the seq of the newest event, ignoring filters; pass it to --after
+}
+
+// ListedEvent is an event in the output of `vipctl events -o json`.
+type ListedEvent struct {
+	*state.Event
+	Missed bool `json:"missed,omitempty"` // older events before this one were deleted
 }
 
 // HealthRequest asks for the part of the snapshot that load balancers need. It is much cheaper than a StatusRequest.

@@ -62,7 +62,7 @@ var messages = map[string]any{
 	"vipctl/status":     api.Status{},
 	"vipctl/why":        api.GroupStatus{},
 	"vipctl/health":     api.Health{},
-	"vipctl/events":     api.EventsResult{},
+	"vipctl/events":     api.EventList{},
 	"vipctl/checks":     api.CheckList{},
 	"vipctl/simulate":   api.SimulateResult{},
 	"vipctl/bond":       api.Bonds{},

@@ -101,18 +101,6 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
-// shownEvent is an event in the output of -o json.
-type shownEvent struct {
-	*state.Event
-	Missed bool `json:"missed,omitempty"` // older events before this one were deleted
-}
-
-// eventList is the output of events without --follow.
-type eventList struct {
-	Events []shownEvent `json:"events"`
-	Last   uint64       `json:"last"` // the seq of the newest event, ignoring filters; pass it to --after
-}
-
 // events prints the last matching events, or all if last is negative. With r.Follow it then prints new ones.
 func (c *ctl) events(ctx context.Context, r api.EventsRequest, last int) error {
 	if r.Follow && c.format == "yaml" {
@@ -126,7 +114,7 @@ func (c *ctl) events(ctx context.Context, r api.EventsRequest, last int) error {
 	if !r.Follow {
 		return c.print(list, func() string { return historyText(list, p) })
 	}
-	show := func(e shownEvent) error {
+	show := func(e api.ListedEvent) error {
 		text := eventLine(e, p)
 		if c.format == "json" {
 			line, err := json.Marshal(e)
@@ -147,11 +135,11 @@ func (c *ctl) events(ctx context.Context, r api.EventsRequest, last int) error {
 	return c.follow(ctx, r, show)
 }
 
-func (c *ctl) pastEvents(ctx context.Context, r api.EventsRequest, last int) (eventList, error) {
-	list := eventList{Events: []shownEvent{}}
+func (c *ctl) pastEvents(ctx context.Context, r api.EventsRequest, last int) (api.EventList, error) {
+	list := api.EventList{Events: []api.ListedEvent{}}
 	r.Follow = false
 	r.Each = func(e *state.Event, missed bool) error {
-		list.Events = append(list.Events, shownEvent{e, missed})
+		list.Events = append(list.Events, api.ListedEvent{Event: e, Missed: missed})
 		if last >= 0 && len(list.Events) > last {
 			list.Events = list.Events[1:]
 		}
@@ -163,14 +151,14 @@ func (c *ctl) pastEvents(ctx context.Context, r api.EventsRequest, last int) (ev
 }
 
 // follow calls show for the events after r.After until ctx ends. It continues when the daemon restarts.
-func (c *ctl) follow(ctx context.Context, r api.EventsRequest, show func(shownEvent) error) error {
+func (c *ctl) follow(ctx context.Context, r api.EventsRequest, show func(api.ListedEvent) error) error {
 	warned := false // about the current outage of the daemon
 	r.Follow = true
 	r.Since = time.Time{}
 	r.Each = func(e *state.Event, missed bool) error {
 		r.After = e.Seq
 		warned = false
-		return show(shownEvent{e, missed})
+		return show(api.ListedEvent{Event: e, Missed: missed})
 	}
 	client := c.client(func(string) {})
 	for {
@@ -191,12 +179,12 @@ func (c *ctl) follow(ctx context.Context, r api.EventsRequest, show func(shownEv
 	}
 }
 
-func historyText(list eventList, p paint) string {
+func historyText(list api.EventList, p paint) string {
 	if len(list.Events) == 0 {
 		return "No matching events.\n"
 	}
 	// A failover reaches the history only after an election, and so after events that happened later.
-	byTime := func(a, b shownEvent) int { return a.At.Compare(b.At) }
+	byTime := func(a, b api.ListedEvent) int { return a.At.Compare(b.At) }
 	var b strings.Builder
 	for _, e := range slices.SortedStableFunc(slices.Values(list.Events), byTime) {
 		b.WriteString(eventLine(e, p))
@@ -204,7 +192,7 @@ func historyText(list eventList, p paint) string {
 	return b.String()
 }
 
-func eventLine(e shownEvent, p paint) string {
+func eventLine(e api.ListedEvent, p paint) string {
 	line := fmt.Sprintf("%s  %-9s  %s",
 		e.At.Local().Format("2006-01-02 15:04:05.000"), e.Kind, overview.EventText(e.Event))
 	switch {

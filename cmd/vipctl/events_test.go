@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"vipd/cluster/api"
 	"vipd/cluster/core/state"
 )
 
@@ -127,7 +128,7 @@ func TestWatchedEventsAreExplained(t *testing.T) {
 	d := &daemon{status: healthyPair(longAgo), events: someEvents()}
 	c := &ctl{socket: serve(t, d), stderr: io.Discard, timeout: time.Minute}
 	var view statusView
-	var history eventList
+	var history api.EventList
 	for _, reason := range []string{"n1 stopped responding", "vipd on n1 was killed or crashed"} {
 		d.events[4].Reason = reason
 		if err := c.refresh(t.Context(), &view, &history); err != nil {

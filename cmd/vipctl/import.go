@@ -68,7 +68,7 @@ If keepalived itself would reject the file, import prints the offending line and
 			return c.printImport(result, out, report)
 		},
 	}
-	cmd.Flags().StringArrayVar(&nodes, "node", nil, "a node and its file, as NAME=FILE; can be repeated")
+	cmd.Flags().StringArrayVar(&nodes, "node", nil, "a node and its file, as `NAME=FILE`; can be repeated")
 	cmd.Flags().StringVar(&id, "config-id", "",
 		"the name that selects @ lines, like keepalived -i (default: the node's or this host's name)")
 	cmd.Flags().StringVar(&out, "out", "", "write the specification to this file")

@@ -47,9 +47,9 @@ Without flags it shows the moves that are already pending.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&r.NodesDown, "node-down", nil, "assume that this node has failed")
-	flags.StringSliceVar(&r.Drain, "drain", nil, "assume that this node is drained")
-	flags.StringSliceVar(&fail, "check-fail", nil, "assume that a check fails on a node: CHECK@NODE")
+	flags.StringSliceVar(&r.NodesDown, "node-down", nil, "assume that this `NODE` has failed")
+	flags.StringSliceVar(&r.Drain, "drain", nil, "assume that this `NODE` is drained")
+	flags.StringSliceVar(&fail, "check-fail", nil, "assume that a check fails on a node, given as `CHECK@NODE`")
 	flags.StringVarP(&file, "file", "f", "", "assume that this specification is applied; - is standard input")
 	return cmd
 }

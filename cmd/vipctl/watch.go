@@ -62,7 +62,7 @@ func (c *ctl) watchScreen(ctx context.Context) error {
 	quiet := *c // Progress messages would garble the screen.
 	quiet.stderr = io.Discard
 	view := statusView{paint: paintFor(c.stdout)}
-	var history eventList
+	var history api.EventList
 	for first := true; ; first = false {
 		err := quiet.refresh(ctx, &view, &history)
 		restarting := !first && errors.Is(err, api.ErrUnreachable)
@@ -89,7 +89,7 @@ func (c *ctl) watchScreen(ctx context.Context) error {
 }
 
 // refresh fetches the status and the newest events.
-func (c *ctl) refresh(ctx context.Context, view *statusView, history *eventList) error {
+func (c *ctl) refresh(ctx context.Context, view *statusView, history *api.EventList) error {
 	view.now = time.Now()
 	status, err := call(ctx, c, api.StatusRequest{})
 	if err != nil {
@@ -97,7 +97,7 @@ func (c *ctl) refresh(ctx context.Context, view *statusView, history *eventList)
 	}
 	view.Status = status
 	if status.Cluster == "" {
-		*history = eventList{}
+		*history = api.EventList{}
 		return nil
 	}
 	var after uint64
