@@ -90,7 +90,9 @@ func TestJoinWithoutUDP(t *testing.T) {
 
 	s.Await("doctor names the port", func(context.Context) error {
 		found, _ := s.runDoctor(n)
-		namesPort := func(f doctor.Finding) bool { return f.About == "peer" && strings.Contains(f.Remedy, "allow UDP port 7956") }
+		namesPort := func(f doctor.Finding) bool {
+			return f.About == "peer" && strings.Contains(f.Remedy, "allow UDP port 7956")
+		}
 		if !slices.ContainsFunc(found, namesPort) {
 			return fmt.Errorf("found %+v", found)
 		}

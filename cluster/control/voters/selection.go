@@ -124,10 +124,11 @@ func (s *Selection) isReachable(cluster health.Cluster, name string) bool {
 	return cluster.IsCurrent(name) && s.Raft.Reaches(name)
 }
 
-// isCutOffFromLeases reports whether a member gets no lease although the leader does. Typically a firewall drops the datagrams
-// to that member, whose own datagrams and connections make it look alive. It could not grant a lease either.
+// isCutOffFromLeases reports whether another member gets no lease. Typically a firewall drops the datagrams to that member,
+// whose own datagrams and connections make it look alive. It could not grant a lease either. The leader is exempt, so that it
+// can remove the voter that keeps it from having a quorum.
 func isCutOffFromLeases(cluster health.Cluster, name string) bool {
-	return cluster.Report(name).NoLease && !cluster.Own().NoLease
+	return name != cluster.Self && cluster.Report(name).NoLease
 }
 
 // isPastStartupWait reports whether the registered daemon of a live member has reported the end of its startup wait.

@@ -46,8 +46,11 @@ func TestSelection(t *testing.T) {
 		{name: "no promotion during the startup wait of a voter", members: "abc", voters: "ab", learners: "c", waits: "b"},
 		{name: "a learner without a lease is not promoted", members: "ab", voters: "a", learners: "b", noLease: "b"},
 		{
-			name: "a promotion may restore a quorum", members: "abc", voters: "ab", learners: "c", noLease: "abc",
-			want: "promoting a learner to voter c", changes: true,
+			name: "nor while the leader has none", members: "ab", voters: "a", learners: "b", noLease: "ab",
+		},
+		{
+			name: "a leader without a lease removes the cause", members: "a", voters: "ab", noLease: "ab",
+			want: "removing a member from the configuration b", changes: true,
 		},
 		{name: "a stopped learner is not promoted", members: "ab", voters: "a", learners: "b", dead: "b"},
 		{

@@ -134,10 +134,23 @@ func TestVoterThatReceivesNoDatagramsDoesNotCount(t *testing.T) {
 			}
 			w.Sleep(voterChangeTime)
 			try(leader, api.RoleRequest{Node: healthy[0].Name, Role: "learner"})
+			w.stays("g1", leader, time.Second)
 			mustCall(leader, api.VotersRequest{Limit: new(1)})
 			w.stays("g1", leader, 5*time.Second)
 		})
 	}
+}
+
+// Removing a voter that receives no datagrams restores the quorum of a pair, although neither host has a lease.
+func TestRemovalOfVoterThatReceivesNoDatagrams(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		leader := w.awaitLeader()
+		deaf := w.Hosts(leader)[0]
+		w.BlockUDP(deaf)
+		w.Sleep(voterChangeTime)
+		mustCall(leader, api.RemoveRequest{Node: deaf.Name, Force: true})
+		w.HeldWithin(3 * time.Second)
+	})
 }
 
 // A holder relies on the grants of the former voters until the new ones respond. A voter that has just rebooted must not
