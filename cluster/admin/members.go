@@ -96,6 +96,9 @@ func describeOutages(outages []api.Outage) string {
 	return strings.Join(reasons, "; ")
 }
 
+// waitingForVoters is the progress of a change of the voters. vipctl repeats it after a timeout, so it names the usual obstacle.
+const waitingForVoters = "waiting for the change of the voters, which needs a quorum of alive nodes among the new ones"
+
 // SetRole sets the role of a member. It returns when the voters have changed accordingly.
 func (h handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Progress) (api.MemberResult, error) {
 	role, err := state.ParseRole(r.Role)
@@ -121,12 +124,18 @@ func (h handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Pr
 				"give another host the role auto or voter first", r.Node)
 		}
 	}
+	if role == state.Witness {
+		if outages := status.OutagesWithout(h.rankedInput(), r.Node, status.Exclusion); len(outages) > 0 {
+			return api.MemberResult{}, fmt.Errorf("with %s as a witness, %s; to proceed anyway, "+
+				"first run `vipctl drain --force %[1]s`", r.Node, describeOutages(outages))
+		}
+	}
 	if target.Wanted != role {
 		if err := h.Proposer.Commit(ctx, state.Command{SetRole: &state.SetRole{Node: r.Node, Role: role}}); err != nil {
 			return api.MemberResult{}, err
 		}
 	}
-	progress("waiting for the change of the voters")
+	progress(waitingForVoters)
 	if role == state.Learner {
 		h.Waiter.ReportRestartHolds(r.Node, progress)
 	}
@@ -181,7 +190,7 @@ func (h handler) setVoting(ctx context.Context, r api.VotersRequest, progress ap
 			return err
 		}
 	}
-	progress("waiting for the change of the voters")
+	progress(waitingForVoters)
 	if err := h.Waiter.WaitFor(ctx, votersSettled); err != nil {
 		return fmt.Errorf("the number was saved, but the voters do not match it yet: %w", err)
 	}

@@ -197,7 +197,7 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 	if !c.isReporting(name) {
 		return list
 	}
-	if roundTrip := c.Peers[name].RoundTrip; node.IsWitness() && roundTrip > c.State.Profile.Lease/2 {
+	if roundTrip := c.Peers[name].RoundTrip; node.IsWitness() && roundTrip > MaxRoundTrip(c.State.Profile.Lease) {
 		add(condition.WitnessSlow, fmt.Sprintf("the round trip takes %v, and the lease is %v",
 			roundTrip.Round(time.Millisecond), c.State.Profile.Lease))
 	}
@@ -210,6 +210,9 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 	list = append(list, c.hostConditions(node)...)
 	return append(list, c.groupConditionsOn(name)...)
 }
+
+// MaxRoundTrip returns the longest round-trip time to a voter with which a lease can be renewed reliably.
+func MaxRoundTrip(lease time.Duration) time.Duration { return lease / 2 }
 
 // livenessDetail names the likely cause if a node asks for a lease and gets none.
 func (c *cluster) livenessDetail(name string) string {

@@ -21,6 +21,8 @@ const (
 	Drain
 	// Removal means that the node hands over its groups and is no longer a voter.
 	Removal
+	// Exclusion means that the node hands over its groups, but keeps running and voting.
+	Exclusion
 )
 
 // NoQuorum ends the reason of every outage that a loss of quorum would cause.
@@ -147,7 +149,7 @@ func (s scenario) hasLease(node string) bool {
 		// Only its own report says what a voter receives. A node that has just started has no reports yet, and goes by
 		// the voter's renewals.
 		isKnown := voter == node || s.Peers[voter].ReportIsCurrent || s.Local.CatchingUp
-		willBeGone := voter == s.lost || (s.loss == Drain && s.report(voter).Stopping)
+		willBeGone := (voter == s.lost && s.loss != Exclusion) || (s.loss == Drain && s.report(voter).Stopping)
 		isUp := !willBeGone && s.nodes[voter] == api.Alive && isKnown
 		if isUp && s.connected(node, voter) && s.brokenRoute(node, voter) == "" {
 			reached++
