@@ -68,11 +68,14 @@ type takeoverTracker struct {
 	mu           sync.Mutex
 	tenures      map[string]*tenure         // by group
 	waitingSince map[string]promise.Instant // by group that is assigned to this node and not here in full
+	// inheritedAt has the groups to which a change of the specification has passed an address that this node was serving.
+	inheritedAt map[string]promise.Instant
 }
 
 // tenure is one uninterrupted period in which this node has a group.
 type tenure struct {
 	Takeover                     // Generation is that of the assignment by which the node has the group
+	spec         *state.Group    // as of the last step
 	served       bool            // false while the group is being prepared
 	recorded     uint64          // the last generation that was passed to the history
 	supersededAt promise.Instant // since when a newer assignment names another node, or 0
@@ -81,13 +84,18 @@ type tenure struct {
 }
 
 func newTakeoverTracker() *takeoverTracker {
-	return &takeoverTracker{tenures: map[string]*tenure{}, waitingSince: map[string]promise.Instant{}}
+	return &takeoverTracker{
+		tenures:      map[string]*tenure{},
+		waitingSince: map[string]promise.Instant{},
+		inheritedAt:  map[string]promise.Instant{},
+	}
 }
 
 // update returns the takeovers that the log has confirmed since the last call.
 func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.followAddresses(in)
 	waiting := map[string]bool{}
 	for _, h := range in.waiting {
 		waiting[h.Group] = true
@@ -123,6 +131,23 @@ func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 	return confirmed
 }
 
+// followAddresses notes the groups that have got an address from one that this node has. The caller holds mu.
+func (t *takeoverTracker) followAddresses(in takeoverInput) {
+	maps.DeleteFunc(t.inheritedAt, func(_ string, at promise.Instant) bool { return in.now.Sub(at) > recoveryTime })
+	for name, tenure := range t.tenures {
+		former := tenure.spec
+		tenure.spec = in.view.Groups[name]
+		if tenure.spec == former {
+			continue
+		}
+		for _, address := range former.Addresses {
+			if heir := in.view.GroupOf(address.Prefix.Addr()); heir != nil && heir.Name != name {
+				t.inheritedAt[heir.Name] = in.now
+			}
+		}
+	}
+}
+
 // begin returns the tenure of a group that has just arrived. The caller holds mu.
 func (t *takeoverTracker) begin(in takeoverInput, group string) *tenure {
 	a := in.view.Assignments[group]
@@ -137,7 +162,12 @@ func (t *takeoverTracker) begin(in takeoverInput, group string) *tenure {
 	if a.Holder != in.node || a.Reason.Cause.IsNodeFailure() || wasServed(in.view, a) {
 		takeover.After = in.outageOf(group)
 	}
-	result := &tenure{Takeover: takeover}
+	// A node that has inherited a group's addresses has not taken them over. It hands them to the assigned holder, as it would
+	// after an earlier assignment.
+	if _, isInherited := t.inheritedAt[group]; isInherited && a.Holder != in.node {
+		takeover.Generation = 0
+	}
+	result := &tenure{Takeover: takeover, spec: in.view.Groups[group]}
 	if a.Holder != "" && a.Holder != in.node {
 		result.yielded = in.whyYielded(group)
 	}

@@ -160,6 +160,61 @@ func TestDeletedAddressDoesNotComeBack(t *testing.T) {
 	})
 }
 
+// When an address passes to a group that is assigned to another host, its holder hands it over. That is not a failover, although
+// the holder has all addresses of that group for a moment.
+func TestAddressPassesToAnotherGroup(t *testing.T) {
+	for _, swaps := range []bool{false, true} {
+		Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
+			first, second := w.Host("a"), w.Host("b")
+			groups := groupsOf(w.setup)
+			groups[0].Priorities = map[string]int{first.Name: 200}
+			groups[1].Priorities = map[string]int{second.Name: 200}
+			before := slices.Clone(groups)
+			if swaps {
+				before[0].Addresses, before[1].Addresses = before[1].Addresses, before[0].Addresses
+			} else {
+				before[0].Addresses = slices.Concat(groups[0].Addresses, groups[1].Addresses)
+				before = before[:1]
+			}
+			w.judgeOnlySafety() // The other checks expect each address in its own group.
+			w.apply(first, before...)
+			for i, g := range before {
+				mustCall(first, api.MoveRequest{Group: g.Name, Node: w.hosts[i].Name})
+			}
+			w.Sleep(5 * time.Second)
+
+			second.SlowDisk(100 * time.Millisecond) // It learns of the change last.
+			since := time.Now()
+			w.apply(first, groups...)
+			w.Sleep(5 * time.Second)
+			w.stays("g1", first, time.Second)
+			w.stays("g2", second, time.Second)
+			for _, e := range first.Node().RunningMember().View().History {
+				if !e.At.Before(since) && e.Fault {
+					w.Fail("the history has a fault: %+v", e)
+				}
+			}
+		})
+	}
+}
+
+// A lease that is too short for the round trip to the voters is refused, because no node could hold it.
+func TestProfileThatCostsTheQuorumIsRefused(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		holder, standby, witness := w.Host("a"), w.Host("b"), w.Host("c")
+		w.Move("g1", holder)
+		w.Delay([]*Host{witness}, w.Hosts(witness), 300*time.Millisecond)
+		w.Sleep(10 * time.Second)
+		standby.Stop()
+		w.awaitLeader(standby)
+		_, err := call(holder, api.ProfileRequest{Set: new(state.Fast)})
+		if err == nil || !strings.Contains(err.Error(), "the round trip to c takes") {
+			w.Fail("changing to the profile fast: %v", err)
+		}
+		w.stays("g1", holder, 5*time.Second)
+	})
+}
+
 // A group keeps its assignment when its address is replaced. If the new address cannot be served, no node may report
 // the group as held.
 func TestReplacedAddressIsReportedAsUnheld(t *testing.T) {
