@@ -175,6 +175,16 @@ func TestStaleReportsAreIgnored(t *testing.T) {
 	clustertest.Diff(t, "after a malformed report", before, after)
 }
 
+// A process on a copy of a member's data directory does not silence that member.
+func TestReportsOfACopyDoNotPrevail(t *testing.T) {
+	r := storeOf(clustertest.ClusterOf(t, "a", "b"))
+	original := clustertest.ProcessOf("b").Incarnation
+	for seq, incarnation := range []string{original, "copy", original, "copy"} {
+		r.Receive(promise.ReportMessage{Node: "b", Incarnation: incarnation, Seq: uint64(seq + 1), Body: []byte("{}")})
+	}
+	clustertest.Diff(t, "the process that counts", original, r.Cluster().Report("b").Incarnation)
+}
+
 // A repetition resets the age of a report.
 func TestRepetitionKeepsAReportCurrent(t *testing.T) {
 	r := storeOf(clustertest.ClusterOf(t, "a", "b"))

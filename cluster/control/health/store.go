@@ -121,14 +121,17 @@ func (s *Store) put(node string, seq uint64, report Report) bool {
 
 // replace makes report the node's newest one and returns its predecessor. It returns false if report is stale.
 func (s *Store) replace(node string, seq uint64, report *Report) (previous Report, stored bool) {
+	entry := s.view().Nodes[node]
+	isRegistered := entry.Live() && entry.Incarnation == report.Incarnation
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last, known := s.reports[node]
 	switch {
 	case !known:
 		last.Report = &Report{}
-	case s.formerProcess[node] == report.Incarnation:
-		return Report{}, false // Either the report was delayed, or two processes run under one name.
+	case s.formerProcess[node] == report.Incarnation && !isRegistered && s.clock.Now().Sub(last.at) < MaxReportAge:
+		// Either the report was delayed, or a copy of the node runs too. The original must not be ignored because of a copy.
+		return Report{}, false
 	case last.Incarnation != report.Incarnation:
 		s.formerProcess[node] = last.Incarnation
 	case seq <= last.seq:
