@@ -71,6 +71,9 @@ func (a *Admitter) admit(ctx context.Context, r AdmissionRequest) error {
 	if err := checkNotVirtual(a.view(), r.Node); err != nil {
 		return err
 	}
+	if err := checkAddressFree(a.view(), r.Node); err != nil {
+		return err
+	}
 	if err := a.Proposer.CheckCommandVersion(r.Node.Name, r.MaxCommandVersion); err != nil {
 		return err
 	}
@@ -139,6 +142,21 @@ func nameInUseError(member *state.Node) error {
 	return fmt.Errorf("%w: %s is a member already, and is running at %s; give one of the hosts another name, "+
 		"with `node: NAME` in its node file or with hostnamectl, and restart its vipd",
 		state.ErrWrongDataDir, member.Name, member.Address)
+}
+
+// checkAddressFree returns an error if a new node has the address of a member, which Raft's configuration does not allow. Members
+// are not checked, because they may be exchanging their addresses.
+func checkAddressFree(view *state.State, node state.Node) error {
+	if view.Nodes[node.Name] != nil {
+		return nil
+	}
+	for name, member := range view.Nodes {
+		if member.Address == node.Address && !member.Leaving {
+			return fmt.Errorf("%w address of %s: the member %s has %s; if %[2]s replaces that host, "+
+				"first run `vipctl remove %[3]s` on a member", state.ErrInvalid, node.Name, name, node.Address)
+		}
+	}
+	return nil
 }
 
 // checkNotVirtual returns an error if a node's own address is one of the cluster's virtual IPs.

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"vipd/cluster/core/state"
@@ -19,6 +20,17 @@ func TestVirtualAddressIsRefused(t *testing.T) {
 	err := checkNotVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.50:7956", Address: "10.0.0.50:7957"})
 	if err == nil {
 		t.Error("checkNotVirtual accepted a group's address")
+	}
+}
+
+// A host that replaces a dead one under another name is told to remove that one first.
+func TestAddressOfAMemberIsRefused(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b")
+	taken := view.Nodes["a"].Address
+	clustertest.Check(t, checkAddressFree(view, state.Node{Name: "b", Address: taken}))
+	err := checkAddressFree(view, state.Node{Name: "c", Address: taken})
+	if err == nil || !strings.Contains(err.Error(), "`vipctl remove a`") {
+		t.Errorf("got %v, want the advice to remove a", err)
 	}
 }
 
