@@ -20,7 +20,17 @@ func (e Explain) apply(c *change) error {
 
 // IsUnexplained reports whether the history contains a failover from node whose cause is still unknown.
 func (s *State) IsUnexplained(node string) bool {
-	return slices.ContainsFunc(s.History, func(e *Event) bool { return e.Why.isUnexplainedFailure(node) })
+	return slices.ContainsFunc(s.History[s.indexOfJoin(node):], func(e *Event) bool { return e.Why.isUnexplainedFailure(node) })
+}
+
+// indexOfJoin returns where in the history a node joined last, or 0. Earlier events are about another host of that name.
+func (s *State) indexOfJoin(node string) int {
+	for i, e := range slices.Backward(s.History) {
+		if e.Kind == EventJoined && e.Node == node {
+			return i
+		}
+	}
+	return 0
 }
 
 // LostAt returns when a node was last declared failed. It returns the zero time if the history has no such event.
@@ -58,8 +68,9 @@ func (c *change) explain(why Reason) bool {
 		return false
 	}
 	c.History = slices.Clone(c.History)
+	joinedAt := c.indexOfJoin(why.Node)
 	for i, e := range c.History {
-		if e.Why.isUnexplainedFailure(why.Node) {
+		if i >= joinedAt && e.Why.isUnexplainedFailure(why.Node) {
 			next := *e
 			next.Why = e.Why.withCause(why)
 			next.Fault = e.Fault && why.Cause != NodeStopped

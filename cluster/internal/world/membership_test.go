@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,6 +129,40 @@ func TestWitnessIsNeverTheOnlyVoter(t *testing.T) {
 		_, err := call(second, api.RoleRequest{Node: second.Name, Role: "learner"})
 		if err == nil || !strings.Contains(err.Error(), "a witness cannot lead") {
 			w.Fail("making the second host a learner: %v", err)
+		}
+	})
+}
+
+// The only host that can hold a group does not become a witness. The other one can, although a pair needs both for a quorum.
+func TestLastEligibleHostDoesNotBecomeAWitness(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		holder, drained := w.Host("a"), w.Host("b")
+		mustCall(holder, api.DrainRequest{Node: drained.Name, On: true, Force: true})
+		_, err := call(holder, api.RoleRequest{Node: holder.Name, Role: "witness"})
+		if err == nil || !strings.Contains(err.Error(), "g1 would be down") {
+			w.Fail("making the holder a witness: %v", err)
+		}
+		mustCall(holder, api.DrainRequest{Node: drained.Name})
+		w.Settle()
+		mustCall(holder, api.RoleRequest{Node: holder.Name, Role: "witness"})
+		w.Within(time.Second, "the other host takes over", func() bool { return drained.Holds("g1") })
+	})
+}
+
+// A new host with the name of a dead one knows nothing about that host's failure, and must not rewrite it.
+func TestReplacementDoesNotExplainItsPredecessor(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, _ := roles(w)
+		holder.PowerOff()
+		w.Sleep(5 * time.Second)
+		mustCall(leader, api.RemoveRequest{Node: holder.Name})
+		holder.Wipe()
+		holder.Start()
+		w.joinWith(holder, w.token(leader))
+		w.Sleep(5 * time.Second)
+		blamesFailure := func(e *state.Event) bool { return e.From == holder.Name && e.Why.Cause == state.NodeFailed }
+		if !slices.ContainsFunc(leader.Node().RunningMember().View().History, blamesFailure) {
+			w.Fail("the history no longer says that %s stopped responding", holder.Name)
 		}
 	})
 }
