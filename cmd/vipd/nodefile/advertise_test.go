@@ -33,6 +33,14 @@ func TestAdvertise(t *testing.T) {
 	}
 }
 
+// With a cluster section, a witness would have the cluster secret, and would join as a host.
+func TestWitnessHasNoClusterSection(t *testing.T) {
+	_, err := Parse("f", []byte("witness: true\ncluster: {members: [192.0.2.1, 192.0.2.2], secret_file: /etc/vipd/secret}"))
+	if err == nil || !strings.Contains(err.Error(), "`vipctl witness`") {
+		t.Errorf("got %v, want the advice to add the witness with a token", err)
+	}
+}
+
 // Flags override the node file. A witness uses no feature that needs privileges, even if the file enables it.
 func TestWithFlags(t *testing.T) {
 	file, err := Parse("f", []byte("advertise: nas\nfence: nftables\ndata_dir: /srv/vipd\nsocket: /srv/s"))

@@ -100,6 +100,10 @@ func (f *File) check(doc *spec.Document) {
 	}
 	f.HTTP.check(doc)
 	f.Cluster.check(doc)
+	if f.Witness && len(f.Cluster.Members) > 0 {
+		doc.Add("cluster", "a witness must not have the cluster secret",
+			"remove this section, list only the hosts in theirs, and add the witness with `vipctl witness`")
+	}
 	f.checkBonds(doc)
 }
 
