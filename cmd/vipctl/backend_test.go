@@ -33,6 +33,7 @@ type daemon struct {
 	backup    spec.Backup
 	events    []state.Event
 	live      chan state.Event // events for requests that follow the history
+	voters    []string         // if nil, three nodes vote
 	already   bool
 	refuse    string      // if set, every request fails with this message
 	problems  spec.Errors // if set, every request fails with these problems
@@ -105,7 +106,11 @@ func (d *daemon) handlers() api.Handlers {
 		return api.MemberResult{Node: in.Node, Role: in.Role, Voters: []string{"n1", "n2", "n3"}}
 	})
 	on(h, d, "voters", func(api.VotersRequest) api.VotersResult {
-		return api.VotersResult{Limit: 3, Wanted: 3, ReplaceAfter: 2 * time.Minute, Voters: []string{"n1", "n2", "n3"}}
+		voters := d.voters
+		if voters == nil {
+			voters = []string{"n1", "n2", "n3"}
+		}
+		return api.VotersResult{Limit: 3, Wanted: 3, ReplaceAfter: 2 * time.Minute, Voters: voters}
 	})
 	on(h, d, "apply", func(in api.ApplyRequest) api.ApplyResult {
 		result := d.applied

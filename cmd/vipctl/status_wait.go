@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 )
 
@@ -32,6 +35,12 @@ func (c *ctl) status(ctx context.Context, wait bool) (api.Status, error) {
 		default:
 			waitingFor = firstUnready(status)
 			if waitingFor == "" {
+				waitingFor, err = c.pendingPromotion(ctx, status)
+			}
+			if err != nil {
+				return status, err
+			}
+			if waitingFor == "" {
 				return status, nil
 			}
 		}
@@ -39,10 +48,25 @@ func (c *ctl) status(ctx context.Context, wait bool) (api.Status, error) {
 	}
 }
 
+// pendingPromotion describes the wait for a learner that is about to become a voter. It returns "" if there is none.
+func (c *ctl) pendingPromotion(ctx context.Context, s api.Status) (string, error) {
+	if !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Role == string(state.Learner) }) {
+		return "", nil
+	}
+	voting, err := call(ctx, c, api.VotersRequest{})
+	if err != nil || len(voting.Voters) >= voting.Wanted {
+		return "", err
+	}
+	return fmt.Sprintf("a learner to vote, because there are %d voters instead of %d", len(voting.Voters), voting.Wanted), nil
+}
+
 // firstUnready names something that `status --wait` still has to wait for. It returns "" if there is nothing.
 func firstUnready(s api.Status) string {
 	if s.FaultTolerance == nil { // The node cannot judge the cluster, and the summary says why.
 		return fmt.Sprintf("%s (%s)", s.Node, s.Summary)
+	}
+	if blocked := s.Conditions.WithCode(condition.StartupBlocked); len(blocked) > 0 {
+		return fmt.Sprintf("%s (%s)", s.Node, blocked[0].Detail)
 	}
 	for _, n := range s.Nodes {
 		if n.State != api.Alive {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 )
 
 func TestStatusWaitNamesWhatIsNotReady(t *testing.T) {
@@ -13,13 +14,18 @@ func TestStatusWaitNamesWhatIsNotReady(t *testing.T) {
 			s.FaultTolerance = nil
 			s.Summary = "n1 has no quorum."
 		},
+		"n1 (it needs cluster 1f to admit this node)": func(s *api.Status) {
+			s.Conditions = condition.List{condition.OfNode(condition.StartupBlocked, "n1", "it needs cluster 1f to admit this node")}
+		},
+		"a learner to vote, because there are 2 voters instead of 3": func(s *api.Status) { s.Nodes[1].Role = "learner" },
+
 		"node n2, whose state is stopped": func(s *api.Status) { s.Nodes[1].State = api.Stopped },
 		"group web, whose state is down":  func(s *api.Status) { s.Groups[0].State = api.GroupDown },
 		"group web, which is moving":      func(s *api.Status) { s.Groups[0].Assigned = "n2" },
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
-			d := daemon{status: healthyPair(longAgo)}
+			d := daemon{status: healthyPair(longAgo), voters: []string{"n1", "n3"}}
 			change(&d.status)
 			got := vipctl(t.Context(), "", "status", "--wait", "--timeout", timeout, "--socket", serve(t, &d))
 			if want != "" {
