@@ -214,6 +214,10 @@ func (h *Host) crash(notifyPeers bool) {
 	if p == nil {
 		return
 	}
+	// A member trusts only the grants of its immediate predecessor, and one that is still starting has not saved them yet.
+	if p.status.member == nil {
+		h.faults.hasSavedGrants = false
+	}
 	h.process = nil
 	p.halt(false)
 	p.dead = true

@@ -238,6 +238,12 @@ func (o *operator) recoverFromLostEntries() {
 		w.Within(settleTimeout, newest.Name+" notices that its disk works, and that it has no quorum", func() bool {
 			return !warns(newest, condition.DiskFailed, "The disk of "+newest.Name) && warns(newest, condition.NoQuorum, "")
 		})
+		w.Within(settleTimeout, "all hosts notice that there is no leader", func() bool {
+			return !slices.ContainsFunc(w.hosts, func(h *Host) bool {
+				status, err := call(h, api.StatusRequest{})
+				return err == nil && status.Leader != ""
+			})
+		})
 		mustCall(newest, api.RecoverRequest{Yes: true, DownFor: time.Minute})
 		o.hasRemovedANode.Store(true)
 		o.removed[newest] = false // An earlier removal of it may have been refused.
