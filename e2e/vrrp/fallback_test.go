@@ -218,6 +218,33 @@ func TestPairFallback(t *testing.T) {
 	w.awaitServed("")
 }
 
+// The preferred host of a pair returns after a loss of power, while the other one serves by VRRP. Its router has heard no advert
+// yet, and must continue as MASTER all the same.
+func TestPreferredHostOfAPairReturns(t *testing.T) {
+	t.Parallel()
+	f := fallbackFlavour
+	f.section.AdvertInt = time.Second
+	s := formCluster(t, 2)
+	preferred, other := s.Nodes[0], s.Nodes[1]
+	g := fallbackGroup(f)
+	g.Priorities = map[string]int{preferred.Name: 150}
+	s.apply(g)
+	s.awaitState("MASTER")
+	w := s.watch(f.addr())
+	w.awaitServed(preferred.Host.Name)
+
+	s.Must(preferred.Kill())
+	s.awaitFallback(other, "MASTER")
+	w.awaitServed(other.Host.Name)
+	at := time.Now()
+	s.Must(preferred.Start(s.Wait()))
+	s.awaitFallback(other, "")
+	w.awaitServed(preferred.Host.Name)
+	if outage := w.longestOutage(at); outage > 2*f.section.AdvertInt {
+		t.Errorf("downtime = %v; the router has waited for a master", outage)
+	}
+}
+
 // Each host of a pair is preferred for one group. After a partition heals, each keeps the group that VRRP gave it, and
 // the voters confirm that.
 func TestPairSharesGroups(t *testing.T) {

@@ -128,6 +128,25 @@ func TestNewProcessInheritsMaster(t *testing.T) {
 	}
 }
 
+// A host that boots has heard no advert from the node that has served in the fallback. It learns of that MASTER from a report or
+// from the response to its query, which also has its own former router.
+func TestNewProcessInheritsFromFallbackMaster(t *testing.T) {
+	standIn := health.Report{Routers: map[string]health.RouterStatus{
+		"web": {Generation: 1, State: vrrp.Master.String(), WithoutLease: true},
+	}}
+	for _, hasReported := range []bool{false, true} {
+		s := newScene(t, state.New())
+		if hasReported {
+			s.receive("b", standIn)
+		}
+		s.opts.Predecessors.Resume(map[string]ReportedRouters{
+			"a": {Routers: reportOf(1, vrrp.Master).Routers, Age: time.Minute},
+			"b": {Routers: standIn.Routers},
+		})
+		clustertest.Diff(t, "start", vrrp.Event(vrrp.Inherit{}), s.startWithLease("web", 3*time.Second))
+	}
+}
+
 // When quorum returns, the voters may grant a group to another node than the one that VRRP chose in the fallback.
 func TestLeaseHolderSucceedsFallbackMaster(t *testing.T) {
 	member := netip.MustParseAddr("10.0.0.2")

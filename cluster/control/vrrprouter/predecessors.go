@@ -2,6 +2,7 @@ package vrrprouter
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -152,11 +153,19 @@ func (p *Predecessors) Resume(routers map[string]ReportedRouters) {
 		if _, known := p.newest[node]; known && node != p.opts.Self.Node {
 			continue
 		}
-		p.note(node, reported.Routers, now)
+		reportedAt := now.Add(-reported.Age)
+		// In the fallback, a router succeeds another one under the same generation.
+		isSucceeded := func(group string, s health.RouterStatus) bool {
+			last, known := p.byGroup[group]
+			return known && last.generation == s.Generation && last.at > reportedAt
+		}
+		current := maps.Clone(reported.Routers)
+		maps.DeleteFunc(current, isSucceeded)
+		p.note(node, current, now)
 		for group, last := range p.byGroup {
 			if last.node == node {
 				last.ended = true
-				last.at = now.Add(-reported.Age) // assumed until the node reports
+				last.at = reportedAt // assumed until the node reports
 				p.byGroup[group] = last
 			}
 		}
@@ -193,8 +202,10 @@ func (p *Predecessors) note(node string, groups map[string]health.RouterStatus, 
 		}
 	}
 	for group, s := range groups {
-		if (s.WithoutLease && node != p.opts.Self.Node) || s.Generation < p.byGroup[group].generation {
-			continue // a router that another node runs without a lease has no successor
+		// In the fallback, every node runs a router. Of those on other nodes, only the MASTER has a successor.
+		isBystander := s.WithoutLease && node != p.opts.Self.Node && !s.IsMaster()
+		if isBystander || s.Generation < p.byGroup[group].generation {
+			continue
 		}
 		last := predecessor{node: node, next: vrrp.Start{}, at: now, generation: s.Generation}
 		switch {
