@@ -24,9 +24,12 @@ type Member struct {
 	Role     state.Role // chosen by an operator, or state.Auto
 	IsLeader bool
 	Leaving  bool // being removed from the cluster
-	Live     bool // its daemon is running and, as far as is known, takes part in leases
-	Ready    bool // live, caught up, past its startup wait, and reachable from the leader
-	Dead     bool // down for long enough to be replaced
+	Live     bool // its daemon is running
+	// CutOff is set if the member gets no lease. Typically a firewall drops the datagrams to that member, whose own datagrams and
+	// connections make it look alive. It cannot grant a lease to another node either.
+	CutOff bool
+	Ready  bool // live, not cut off, caught up, past its startup wait, and reachable from the leader
+	Dead   bool // down for long enough to be replaced
 }
 
 // mustVote reports whether an operator has made the member a voter or a witness.
@@ -46,7 +49,7 @@ func (m Member) demotionOrder() int {
 	switch {
 	case m.Dead:
 		return 0
-	case !m.Live:
+	case !m.Live || m.CutOff:
 		return 1
 	case !m.IsLeader:
 		return 2
@@ -76,15 +79,15 @@ func Wanted(n, limit int) int {
 	return n
 }
 
-// safeWithout reports whether the remaining voters would have a live quorum if name stopped voting.
+// safeWithout reports whether the remaining voters would have a working quorum if name stopped voting.
 func safeWithout(members []Member, name string) bool {
-	live := map[string]bool{}
-	for _, m := range members {
-		if m.IsVoter {
-			live[m.Name] = m.Live
-		}
+	voters := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.IsVoter })
+	needsDatagrams := len(voters) > 2 // The last voter grants a lease to itself.
+	works := map[string]bool{}
+	for _, m := range voters {
+		works[m.Name] = m.Live && !(m.CutOff && needsDatagrams)
 	}
-	return membership.HasQuorumWithout(live, name)
+	return membership.HasQuorumWithout(works, name)
 }
 
 // hasVoterToLead reports whether some voter may lead and keep its vote.
@@ -196,7 +199,7 @@ func demote(m Member, reason string) Change {
 	return Change{Demote: m.Name, Reason: reason}
 }
 
-// MembersOf returns the members of a state in no particular order. It leaves IsLeader, Ready and Dead unset,
+// MembersOf returns the members of a state in no particular order. It leaves IsLeader, CutOff, Ready and Dead unset,
 // because only the leader knows them.
 func MembersOf(view *state.State) []Member {
 	var members []Member

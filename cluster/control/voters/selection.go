@@ -124,13 +124,6 @@ func (s *Selection) isReachable(cluster health.Cluster, name string) bool {
 	return cluster.IsCurrent(name) && s.Raft.Reaches(name)
 }
 
-// isCutOffFromLeases reports whether another member gets no lease. Typically a firewall drops the datagrams to that member,
-// whose own datagrams and connections make it look alive. It could not grant a lease either. The leader is exempt, so that it
-// can remove the voter that keeps it from having a quorum.
-func isCutOffFromLeases(cluster health.Cluster, name string) bool {
-	return name != cluster.Self && cluster.Report(name).NoLease
-}
-
 // isPastStartupWait reports whether the registered daemon of a live member has reported the end of its startup wait.
 func isPastStartupWait(cluster health.Cluster, name string) bool {
 	report := cluster.Report(name)
@@ -209,21 +202,21 @@ func (s *Selection) members(cluster health.Cluster, servers map[string]state.Rol
 	for name, role := range servers {
 		node := view.Nodes[name]
 		report := cluster.Report(name)
-		isWorking := node.Live() && !isCutOffFromLeases(cluster, name)
 		m := Member{
 			Name:     name,
 			IsVoter:  role == state.Voter,
 			IsLeader: name == cluster.Self,
 			Leaving:  node == nil || node.Leaving,
-			Live:     isWorking,
+			Live:     node.Live(),
 		}
 		if node != nil {
 			m.Role = node.Wanted
+			m.CutOff = report.NoLease && !node.Leaving // The voters ignore the renewals of a node that is leaving.
 			// A node that is being removed or replaced is not registered as running, but it follows the log until its removal.
 			m.Live = m.Live || (node.Leaving && s.isReachable(cluster, name))
 		}
 		isCaughtUp := report.Applied >= view.Voters.Index
-		m.Ready = isWorking && isCaughtUp && isPastStartupWait(cluster, name) && s.isReachable(cluster, name)
+		m.Ready = node.Live() && !m.CutOff && isCaughtUp && isPastStartupWait(cluster, name) && s.isReachable(cluster, name)
 		since, absent := s.absentSince[name]
 		m.Dead = absent && cluster.Now.Sub(since) >= view.Voting.ReplaceDelay()
 		members = append(members, m)

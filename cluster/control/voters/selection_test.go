@@ -49,6 +49,10 @@ func TestSelection(t *testing.T) {
 			name: "nor while the leader has none", members: "ab", voters: "a", learners: "b", noLease: "ab",
 		},
 		{
+			name: "a leader without a lease leaves a pair", members: "b", voters: "ab", noLease: "ab",
+			want: "transferring leadership in order to stop voting",
+		},
+		{
 			name: "a leader without a lease removes the cause", members: "a", voters: "ab", noLease: "ab",
 			want: "removing a member from the configuration b", changes: true,
 		},
