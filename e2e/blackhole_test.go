@@ -3,13 +3,16 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/cluster/platform"
 	"vipd/e2e/harness"
 )
 
@@ -35,6 +38,24 @@ func (s *scenario) drop(nodes []*harness.Node, matches ...string) {
 		}
 		return nil
 	}))
+}
+
+// A VIP may be on an interface that has no address of its own. A probe must not use the address of another interface there,
+// or its ARP request would make the peers send the cluster's traffic to the wrong interface.
+func TestProbesDoNotDivertTheClusterTraffic(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 1)
+	n := s.Nodes[0]
+	s.ip(n, "link", "add", "svc", "link", "eth0", "up", "type", "macvlan", "mode", "bridge")
+	ping := func(link string) error {
+		kernel := platform.HostKernel(slog.New(slog.DiscardHandler))
+		return n.Host.Do(func() error { return kernel.Ping(s.Context(), link, s.Lab.Client.IPv4.Addr(), time.Second) })
+	}
+	s.Must(ping("eth0"))
+	err := ping("svc")
+	if neighbours := s.ip(n, "-4", "neighbour", "show", "dev", "svc"); neighbours != "" || err == nil {
+		t.Errorf("the ping (error: %v) has caused ARP requests on svc: %s", err, neighbours)
+	}
 }
 
 // The switch forwards only the hosts' own addresses, first on the holder's port and then on all ports. The VIP has a holder

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -83,7 +84,24 @@ func (hostKernel) Ping(ctx context.Context, name string, ip netip.Addr, wait tim
 		return err
 	}
 	defer e.Close()
+	// Without an address on the interface, the kernel uses one of another interface. Its ARP request would then make the peers
+	// send the traffic for that address, perhaps the cluster's own, to this interface.
+	if ip.Is4() && !interfaceHasAddress(name, e.Source()) {
+		return fmt.Errorf("%s has no address to ping from", name)
+	}
 	return e.Ping(0, wait)
+}
+
+func interfaceHasAddress(name string, ip net.IP) bool {
+	link, err := net.InterfaceByName(name)
+	if err != nil {
+		return false
+	}
+	addresses, _ := link.Addrs() // After an error, the list is empty.
+	return slices.ContainsFunc(addresses, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(ip)
+	})
 }
 
 func (hostKernel) OpenHelloSocket(name string) (HelloSocket, error) {

@@ -61,6 +61,9 @@ func NewPinger(ctx context.Context, to netip.Addr, link string, size int) (*Ping
 	return &Pinger{conn: conn.(*net.IPConn), v6: to.Is6(), token: token, id: int(binary.BigEndian.Uint16(token))}, nil
 }
 
+// Source returns the address that the kernel has chosen as the source of the requests.
+func (p *Pinger) Source() net.IP { return p.conn.LocalAddr().(*net.IPAddr).IP }
+
 // Close closes the socket and aborts a pending request.
 func (p *Pinger) Close() { _ = p.conn.Close() }
 
