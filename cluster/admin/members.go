@@ -97,7 +97,7 @@ func describeOutages(outages []api.Outage) string {
 }
 
 // waitingForVoters is the progress of a change of the voters. vipctl repeats it after a timeout, so it names the usual obstacle.
-const waitingForVoters = "waiting for the change of the voters, which needs a quorum of alive nodes among the new ones"
+const waitingForVoters = "waiting for the voters to change (a majority of the new voters must be alive)"
 
 // SetRole sets the role of a member. It returns when the voters have changed accordingly.
 func (h handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Progress) (api.MemberResult, error) {

@@ -32,7 +32,8 @@ func (h handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progr
 			return true // The group was deleted in the meantime.
 		}
 		applied := a.Generation > move.Groups[0].Generation || a.Holder == r.Node
-		return applied && h.isPlaced(s, s.Groups[r.Group])
+		isOnItsWay := func(e state.Expected) bool { return s.Groups[e.Group] != nil && !h.isPlaced(s, s.Groups[e.Group]) }
+		return applied && !slices.ContainsFunc(move.Groups, isOnItsWay)
 	})
 	if err != nil {
 		return api.GroupStatus{}, err
@@ -131,7 +132,7 @@ func expectedGenerations(view *state.State, g *state.Group) (groups []state.Expe
 	return groups
 }
 
-// Drain drains or undrains a node. A drain returns when the node has released all its groups.
+// Drain drains or undrains a node. A drain returns when the node has released all its groups, and their scripts have ended.
 func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
 	command := state.Command{Drain: &state.Drain{Node: r.Node, On: r.On}}
 	if r.DryRun {
@@ -166,6 +167,10 @@ func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Pro
 			return false
 		}
 		report := h.report(r.Node)
+		if s.Nodes[r.Node].Live() && len(report.Scripts) > 0 {
+			progress("waiting for the scripts on " + r.Node)
+			return false
+		}
 		return !s.Nodes[r.Node].Live() || len(report.Holds) == 0
 	})
 	if err != nil {

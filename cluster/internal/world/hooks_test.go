@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
@@ -226,6 +227,35 @@ func TestPreparingHolderIsNotPreempted(t *testing.T) {
 			w.Fail("the prepare script on %s was killed", standby.Name)
 		}
 		w.awaitHolder("g1", preferred, 2*duration)
+	})
+}
+
+// The next line of an operator's script may rely on move and drain, so they wait for the hooks of all groups that they move.
+func TestCommandsWaitForHooks(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
+		w.Install("/slow", func(ctx context.Context, _ *Host) error {
+			loop.Sleep(ctx, hookDuration)
+			return ctx.Err()
+		})
+		leader, _, third := roles(w)
+		set := groupsOf(w.setup)
+		set[0].Together = "s"
+		set[1].Together = "s"
+		set[1].Prepare = &state.Hook{Path: "/slow", Timeout: time.Minute}
+		set[1].Release = set[1].Prepare
+		w.apply(leader, set...)
+		w.Sleep(3 * hookDuration)
+
+		mustCall(leader, api.MoveRequest{Group: "g1", Node: third.Name})
+		if !third.Holds("g2") {
+			w.Fail("move has returned before %s serves the whole set", third.Name)
+		}
+		w.Sleep(time.Second)
+		began := time.Now()
+		mustCall(leader, api.DrainRequest{Node: third.Name, On: true})
+		if time.Since(began) < hookDuration {
+			w.Fail("drain has returned while the release script was running")
+		}
 	})
 }
 
