@@ -292,6 +292,14 @@ func TestPlannedLosses(t *testing.T) {
 		{"drain the holder while the standby is down", func(f *fixture) { f.crash("b") }, "a", Drain, true},
 		{"remove the standby", func(*fixture) {}, "b", Removal, false},
 		{"remove the standby that has failed", func(f *fixture) { f.crash("b") }, "b", Removal, false},
+		{"remove the last host while a router outside the cluster is master", func(f *fixture) {
+			f.crash("b")
+			f.apply(state.Command{Leave: &state.Leave{Node: "b"}})
+			f.report("a").Holds = nil
+			f.report("a").Routers = map[string]health.RouterStatus{
+				"web": {Generation: 1, State: "BACKUP", Master: netip.MustParseAddr("10.0.0.9")},
+			}
+		}, "a", Removal, false},
 		{"remove the holder's only link to a quorum", func(f *fixture) { f.partition("a", "w") }, "b", Removal, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -301,6 +309,17 @@ func TestPlannedLosses(t *testing.T) {
 				t.Errorf("predicted outages: %v", outages)
 			}
 		})
+	}
+}
+
+// A host that boots alone is starting at first, and then lacks a quorum like any other.
+func TestStartWithoutQuorum(t *testing.T) {
+	for upFor, want := range map[time.Duration]api.Level{time.Second: api.Unknown, time.Minute: api.Critical} {
+		f := newFixture(t, "a")
+		f.Local.CatchingUp = true
+		f.Local.Lease = 0
+		f.FirstSeen = func(condition.Condition) time.Time { return f.Now.Add(-upFor) }
+		clustertest.Diff(t, "health after "+upFor.String(), want, Take(f.input()).Health)
 	}
 }
 

@@ -11,8 +11,11 @@ import (
 
 // level returns the overall verdict.
 func (c *cluster) level(conditions condition.List) api.Level {
+	// A daemon that has just started is catching up until it has a quorum, which may never come.
+	isLasting := func(problem condition.Condition) bool { return c.Now.Sub(problem.Since) > electionTime }
+	isStarting := c.Local.CatchingUp && !slices.ContainsFunc(conditions.WithCode(condition.NoQuorum), isLasting)
 	switch {
-	case c.Local.Cluster == "" || c.Local.CatchingUp:
+	case c.Local.Cluster == "" || isStarting:
 		return api.Unknown
 	case len(conditions.AtLeast(condition.Critical)) > 0:
 		return api.Critical

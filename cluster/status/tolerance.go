@@ -117,6 +117,9 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 	var orphans []string
 	for _, name := range groups {
 		g := c.groups[name]
+		if loss == Removal && g.state == api.GroupBackup {
+			continue // A router outside the cluster serves the group, as it must before a migration is rolled back.
+		}
 		if g.holder == node || (g.holder != "" && votes && !s.keepsServing(g)) {
 			orphans = append(orphans, name)
 		}
