@@ -67,12 +67,12 @@ func recoverText(r api.RecoverResult, p paint) string {
 	text := table(p, []string{"NAME", "ROLE", "RESPONDS", "LOG ENDS", "BECOMES"}, rows)
 	if r.Done {
 		return text + fmt.Sprintf(
-			"\n%s continues alone, as cluster %s. It takes over the groups of other nodes within %v.\n"+
+			"\n%s continues alone, as cluster %s. It serves the groups within %v.\n"+
 				"To add nodes, run `vipctl token` here and `vipctl join -` there.\n",
 			r.Node, r.Next, r.Wait.Round(time.Second))
 	}
 	text = fmt.Sprintf("cluster %s would continue from %s alone. Nothing has been changed.\n\n", r.Cluster, r.Node) + text
-	text += fmt.Sprintf("\nIt would take over the groups of other nodes after %v (--down-for can reduce that).\n",
+	text += fmt.Sprintf("\nIt would serve no group for %v, not even by VRRP (--down-for can reduce that).\n",
 		r.Wait.Round(time.Second))
 	if len(r.Unconfirmed) > 0 {
 		return text + p.warn("These members do not respond. Start them, or confirm that they are lost for good: --lost "+

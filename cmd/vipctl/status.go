@@ -53,8 +53,8 @@ check:
   2  CRITICAL  a group is down, unreachable or degraded, or the local node has no quorum
   3  UNKNOWN   vipd is not running, has just started, is not in a cluster, or cannot tell whether a group is served
 
---wait is for scripts that restart one host after another. It waits until all nodes are alive, the
-voters are complete and all groups are up, and then exits with 0. It exits with 1 after --timeout.
+--wait is for scripts that restart one host after another. It waits until all nodes are alive, no
+promotion is pending and all groups are up, and then exits with 0. It exits with 1 after --timeout.
 After reinstalling a host, run it on that host, because the others do not list it for a moment.
 
 --wide also shows the counters of the fence, the packet filter that drops traffic for virtual IPs

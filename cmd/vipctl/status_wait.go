@@ -23,33 +23,32 @@ func (c *ctl) status(ctx context.Context, wait bool) (api.Status, error) {
 	waitingFor := ""
 	for {
 		status, err := call(ctx, c, api.StatusRequest{})
-		switch {
-		case !wait:
+		if !wait {
 			return status, err
+		}
+		unready := ""
+		if err == nil {
+			unready, err = c.findUnready(ctx, status)
+		}
+		switch {
 		case ctx.Err() != nil && waitingFor != "":
 			return status, c.unfinished(ctx, "waiting for "+waitingFor)
 		case errors.Is(err, api.ErrUnreachable):
 			waitingFor = "vipd to respond"
-		case err != nil:
+		case err != nil || unready == "":
 			return status, err
 		default:
-			waitingFor = firstUnready(status)
-			if waitingFor == "" {
-				waitingFor, err = c.pendingPromotion(ctx, status)
-			}
-			if err != nil {
-				return status, err
-			}
-			if waitingFor == "" {
-				return status, nil
-			}
+			waitingFor = unready
 		}
 		loop.Sleep(ctx, waitInterval)
 	}
 }
 
-// pendingPromotion describes the wait for a learner that is about to become a voter. It returns "" if there is none.
-func (c *ctl) pendingPromotion(ctx context.Context, s api.Status) (string, error) {
+// findUnready is like firstUnready, but also asks the daemon whether a learner is about to become a voter.
+func (c *ctl) findUnready(ctx context.Context, s api.Status) (string, error) {
+	if unready := firstUnready(s); unready != "" {
+		return unready, nil
+	}
 	if !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Role == string(state.Learner) }) {
 		return "", nil
 	}
@@ -57,7 +56,7 @@ func (c *ctl) pendingPromotion(ctx context.Context, s api.Status) (string, error
 	if err != nil || len(voting.Voters) >= voting.Wanted {
 		return "", err
 	}
-	return fmt.Sprintf("a learner to vote, because there are %d voters instead of %d", len(voting.Voters), voting.Wanted), nil
+	return fmt.Sprintf("a learner to become a voter (%d of %d voters)", len(voting.Voters), voting.Wanted), nil
 }
 
 // firstUnready names something that `status --wait` still has to wait for. It returns "" if there is nothing.

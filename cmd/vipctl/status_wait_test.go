@@ -17,7 +17,7 @@ func TestStatusWaitNamesWhatIsNotReady(t *testing.T) {
 		"n1 (it needs cluster 1f to admit this node)": func(s *api.Status) {
 			s.Conditions = condition.List{condition.OfNode(condition.StartupBlocked, "n1", "it needs cluster 1f to admit this node")}
 		},
-		"a learner to vote, because there are 2 voters instead of 3": func(s *api.Status) { s.Nodes[1].Role = "learner" },
+		"a learner to become a voter (2 of 3 voters)": func(s *api.Status) { s.Nodes[1].Role = "learner" },
 
 		"node n2, whose state is stopped": func(s *api.Status) { s.Nodes[1].State = api.Stopped },
 		"group web, whose state is down":  func(s *api.Status) { s.Groups[0].State = api.GroupDown },

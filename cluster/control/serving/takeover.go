@@ -131,7 +131,7 @@ func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 	return confirmed
 }
 
-// followAddresses notes the groups that have got an address from one that this node has. The caller holds mu.
+// followAddresses notes the groups that have inherited an address from a group that this node holds. The caller holds mu.
 func (t *takeoverTracker) followAddresses(in takeoverInput) {
 	maps.DeleteFunc(t.inheritedAt, func(_ string, at promise.Instant) bool { return in.now.Sub(at) > recoveryTime })
 	for name, tenure := range t.tenures {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 )
@@ -25,7 +26,7 @@ const (
 type peer struct {
 	name         string
 	addr, gossip netip.AddrPort
-	isSilent     bool // the local daemon receives no datagrams from it
+	isSilent     bool // the local daemon receives no datagrams from it, and no drill is the reason
 }
 
 // others returns the other nodes of the cluster.
@@ -42,7 +43,8 @@ func (h Host) others() (others []peer) {
 		if err != nil { // The daemon is older than this vipctl.
 			gossip = netip.AddrPortFrom(addr.Addr(), uint16(h.File.GossipPort))
 		}
-		isSilent := n.State == api.Failed || n.State == api.Unreachable
+		isDown := n.State == api.Failed || n.State == api.Unreachable
+		isSilent := isDown && !h.Status.Conditions.Has(condition.Drill, n.Name)
 		others = append(others, peer{name: n.Name, addr: addr, gossip: gossip, isSilent: isSilent})
 	}
 	return others

@@ -102,7 +102,7 @@ func (f *File) check(doc *spec.Document) {
 	f.Cluster.check(doc)
 	if f.Witness && len(f.Cluster.Members) > 0 {
 		doc.Add("cluster", "a witness must not have the cluster secret",
-			"remove this section, list only the hosts in theirs, and add the witness with `vipctl witness`")
+			"remove this section, leave the witness out of `members` on the hosts, and add it with `vipctl witness`")
 	}
 	f.checkBonds(doc)
 }
