@@ -234,7 +234,8 @@ func removesWithoutHandover(before, after *state.State, h *Host) bool {
 	isMember := func(entry *state.Node) bool { return entry != nil && !entry.Leaving }
 	// The status may be older than a whole leave.
 	handsOver := h.memberStatus().stopping || (h.process != nil && h.process.leaveRequests.Load() > 0)
-	return isMember(before.Nodes[h.Name]) && !isMember(after.Nodes[h.Name]) && !handsOver
+	waitsForScript := len(h.hooks) > 0
+	return isMember(before.Nodes[h.Name]) && !isMember(after.Nodes[h.Name]) && (!handsOver || waitsForScript)
 }
 
 func (h *Host) sampleFaults(now time.Time) {
@@ -284,6 +285,10 @@ func (h *Host) sampleFaults(now time.Time) {
 		history.lapsedAt = now
 		h.world.allowFailover()
 	}
+
+	// After a suspension, a node asks for a new lease only when the scripts of the former one have ended.
+	outlivesLease := func(run *hookRun) bool { return run.beganAt.Before(history.amnesiaAt) }
+	mark(&history.lapsedAt, slices.ContainsFunc(h.hooks, outlivesLease))
 
 	history.longestLog = consensus.Newest(history.longestLog, status.logEnd)
 	if h.lostData && isUp && status.registered && status.mayGrant {

@@ -238,13 +238,16 @@ func (o *operator) recoverFromLostEntries() {
 		w.Within(settleTimeout, newest.Name+" notices that its disk works, and that it has no quorum", func() bool {
 			return !warns(newest, condition.DiskFailed, "The disk of "+newest.Name) && warns(newest, condition.NoQuorum, "")
 		})
-		w.Within(settleTimeout, "all hosts notice that there is no leader", func() bool {
-			return !slices.ContainsFunc(w.hosts, func(h *Host) bool {
-				status, err := call(h, api.StatusRequest{})
-				return err == nil && status.Leader != ""
-			})
+		// A host may still name the former leader for a moment. There may also be an election after all, because a disk
+		// remembers only roughly how far its log has reached.
+		isRecovered := false
+		w.Within(settleTimeout, "there is a leader, or "+newest.Name+" recovers the cluster", func() bool {
+			isRecovered = w.Leader() == nil && try(newest, api.RecoverRequest{Yes: true, DownFor: time.Minute})
+			return isRecovered || w.Leader() != nil
 		})
-		mustCall(newest, api.RecoverRequest{Yes: true, DownFor: time.Minute})
+		if !isRecovered {
+			continue
+		}
 		o.hasRemovedANode.Store(true)
 		o.removed[newest] = false // An earlier removal of it may have been refused.
 		for _, dropped := range w.Hosts(newest) {
