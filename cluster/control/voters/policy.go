@@ -49,7 +49,7 @@ func (m Member) demotionOrder() int {
 	switch {
 	case m.Dead:
 		return 0
-	case !m.Live || m.CutOff:
+	case !m.Live, m.CutOff && !m.IsLeader: // In a pair, both voters are cut off if either is.
 		return 1
 	case !m.IsLeader:
 		return 2

@@ -25,6 +25,9 @@ func parse(t testing.TB, text string) []Member {
 			case "fit":
 				m.Live = true
 				m.Ready = true
+			case "cut-off":
+				m.Live = true
+				m.CutOff = true
 			case "leads":
 				m.IsLeader = true
 			case "dead":
@@ -77,6 +80,10 @@ func TestNextChange(t *testing.T) {
 			"a:votes,fit,leads b:votes,fit c:votes,fit", 1, Change{Demote: "c", Reason: "too many voters"}},
 		{"a follower is demoted before the leader",
 			"a:votes,fit b:votes,fit,leads", 1, Change{Demote: "a", Reason: "too many voters"}},
+		{"also if neither has a lease",
+			"a:votes,cut-off b:votes,cut-off,leads", 1, Change{Demote: "a", Reason: "too many voters"}},
+		{"a voter that is cut off is demoted first",
+			"a:votes,fit,leads b:votes,cut-off c:votes,fit", 1, Change{Demote: "b", Reason: "too many voters"}},
 		{"a voter that is briefly down is kept", "a:votes,fit,leads b:votes,fit c:votes,off d:fit", 0, Change{}},
 		{"a dead voter's replacement is promoted first",
 			"a:votes,fit,leads b:votes,fit c:votes,dead d:fit", 0,
