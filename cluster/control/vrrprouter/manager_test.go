@@ -147,6 +147,16 @@ func TestNewProcessInheritsFromFallbackMaster(t *testing.T) {
 	}
 }
 
+// A node that is cut off and runs the fallback says nothing about the routers that the holder with the lease hears.
+func TestFallbackMasterDoesNotOverruleTheHolder(t *testing.T) {
+	s := newScene(t, state.New())
+	s.receive("holder", reportOf(1, vrrp.Backup))
+	s.receive("cut-off", health.Report{Routers: map[string]health.RouterStatus{
+		"web": {Generation: 1, State: vrrp.Master.String(), WithoutLease: true},
+	}})
+	clustertest.Diff(t, "start", vrrp.Event(vrrp.Start{}), s.startWithLease("web", 3*time.Second))
+}
+
 // When quorum returns, the voters may grant a group to another node than the one that VRRP chose in the fallback.
 func TestLeaseHolderSucceedsFallbackMaster(t *testing.T) {
 	member := netip.MustParseAddr("10.0.0.2")

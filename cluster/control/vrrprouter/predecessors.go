@@ -57,6 +57,7 @@ type predecessor struct {
 	at         promise.Instant // when it was reported
 	ended      bool            // the node stopped reporting it at that time
 	generation uint64
+	hadLease   bool
 }
 
 type routerReport struct {
@@ -192,6 +193,19 @@ func (p *Predecessors) of(group string) (predecessor, bool) {
 	return last, known
 }
 
+// isNextPredecessor reports whether a node's router replaces the recorded one. In the fallback every node runs a router. Of those
+// on other nodes only a MASTER counts, and only if no router with a lease is running.
+func (p *Predecessors) isNextPredecessor(node string, s health.RouterStatus, last predecessor, now promise.Instant) bool {
+	if s.Generation < last.generation {
+		return false
+	}
+	if !s.WithoutLease || node == p.opts.Self.Node {
+		return true
+	}
+	isLeaseInUse := last.hadLease && last.node != node && now.Sub(last.at) < health.MaxReportAge
+	return s.IsMaster() && !isLeaseInUse
+}
+
 // note records the virtual routers of a node. The caller holds mu.
 func (p *Predecessors) note(node string, groups map[string]health.RouterStatus, now promise.Instant) {
 	for group, last := range p.byGroup {
@@ -202,12 +216,10 @@ func (p *Predecessors) note(node string, groups map[string]health.RouterStatus, 
 		}
 	}
 	for group, s := range groups {
-		// In the fallback, every node runs a router. Of those on other nodes, only the MASTER has a successor.
-		isBystander := s.WithoutLease && node != p.opts.Self.Node && !s.IsMaster()
-		if isBystander || s.Generation < p.byGroup[group].generation {
+		if !p.isNextPredecessor(node, s, p.byGroup[group], now) {
 			continue
 		}
-		last := predecessor{node: node, next: vrrp.Start{}, at: now, generation: s.Generation}
+		last := predecessor{node: node, next: vrrp.Start{}, at: now, generation: s.Generation, hadLease: !s.WithoutLease}
 		switch {
 		case s.IsMaster():
 			last.next = vrrp.Inherit{}
