@@ -32,8 +32,8 @@ func (h handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progr
 			return true // The group was deleted in the meantime.
 		}
 		applied := a.Generation > move.Groups[0].Generation || a.Holder == r.Node
-		isOnItsWay := func(e state.Expected) bool { return s.Groups[e.Group] != nil && !h.isPlaced(s, s.Groups[e.Group]) }
-		return applied && !slices.ContainsFunc(move.Groups, isOnItsWay)
+		isUnderWay := func(e state.Expected) bool { return h.isUnderWay(s, e.Group) }
+		return applied && h.isPlaced(s, s.Groups[r.Group]) && !slices.ContainsFunc(move.Groups, isUnderWay)
 	})
 	if err != nil {
 		return api.GroupStatus{}, err
@@ -43,6 +43,16 @@ func (h handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progr
 		err = fmt.Errorf("%s did not stay on %s; `vipctl why %[1]s` shows the reason", r.Group, r.Node)
 	}
 	return status, err
+}
+
+// isUnderWay reports whether a group has yet to arrive at its assigned holder. One whose address another host uses never will.
+func (h handler) isUnderWay(view *state.State, group string) bool {
+	g := view.Groups[group]
+	if g == nil || h.isPlaced(view, g) {
+		return false
+	}
+	report := h.report(view.Assignments[group].Holder)
+	return status.AddressInUse(view, g, &report) == ""
 }
 
 // commitMove commits the move of a group. The command has no effect if the assignment has changed since the move was
