@@ -117,7 +117,7 @@ func cause(e *state.Event) string {
 		return "stop"
 	case e.Why.Cause == state.ByOperator, e.Why.Cause == state.NodeDrained, e.Why.Cause == state.NodeLeaving:
 		return "command"
-	case e.Fault:
+	case e.Fault, e.Why.Cause == state.NodeUnhealthy: // The move that ends an outage has no previous holder to blame.
 		return "check"
 	}
 	return "preempt"

@@ -44,6 +44,9 @@ func TestMovesAreCountedByCause(t *testing.T) {
 	// No node was next in line, and the leader found one later.
 	move("", state.NodeFailed, false)
 	move("b", state.NodeFailed, true)
+	// A check failed on all nodes, and then recovered on one.
+	move("", state.NodeUnhealthy, true)
+	move("b", state.NodeUnhealthy, false)
 	c.countHistory(view)
 	c.countHistory(view)
 	text, err := countersText(c)
@@ -57,7 +60,7 @@ func TestMovesAreCountedByCause(t *testing.T) {
 		}
 	}
 	want := []string{
-		`vipd_group_moves_total{cause="check",group="web"} 1`,
+		`vipd_group_moves_total{cause="check",group="web"} 2`,
 		`vipd_group_moves_total{cause="command",group="web"} 1`,
 		`vipd_group_moves_total{cause="failure",group="web"} 2`,
 		`vipd_group_moves_total{cause="preempt",group="web"} 1`,
