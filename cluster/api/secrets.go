@@ -78,8 +78,8 @@ func (r RotationStatus) String() string {
 		text = "switching to the next secret"
 	}
 	if len(r.Waiting) > 0 {
-		text += fmt.Sprintf("; waiting for %s (to skip a node that is down: `vipctl secret rotate --without %s`)",
-			strings.Join(r.Waiting, ", "), r.Waiting[0])
+		text += fmt.Sprintf("; waiting for %s (to skip a node that is down: `vipctl secret rotate --without NODE`)",
+			strings.Join(r.Waiting, ", "))
 	}
 	return text
 }

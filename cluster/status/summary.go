@@ -11,7 +11,7 @@ import (
 
 // level returns the overall verdict.
 func (c *cluster) level(conditions condition.List) api.Level {
-	// A daemon that has just started is catching up until it has a quorum, which may never come.
+	// A daemon that has just started is unknown at first, but critical if it stays without a quorum.
 	isLasting := func(problem condition.Condition) bool { return c.Now.Sub(problem.Since) > electionTime }
 	isStarting := c.Local.CatchingUp && !slices.ContainsFunc(conditions.WithCode(condition.NoQuorum), isLasting)
 	switch {

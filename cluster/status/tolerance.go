@@ -118,7 +118,7 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 	for _, name := range groups {
 		g := c.groups[name]
 		if loss == Removal && g.state == api.GroupBackup {
-			continue // A router outside the cluster serves the group, as it must before a migration is rolled back.
+			continue // A router outside the cluster serves the group, for example during the rollback of a migration.
 		}
 		if g.holder == node || (g.holder != "" && votes && !s.keepsServing(g)) {
 			orphans = append(orphans, name)

@@ -67,7 +67,7 @@ func recoverText(r api.RecoverResult, p paint) string {
 	text := table(p, []string{"NAME", "ROLE", "RESPONDS", "LOG ENDS", "BECOMES"}, rows)
 	if r.Done {
 		return text + fmt.Sprintf(
-			"\n%s continues alone, as cluster %s. It serves the groups within %v.\n"+
+			"\n%s continues alone, as cluster %s. It will serve the groups within %v.\n"+
 				"To add nodes, run `vipctl token` here and `vipctl join -` there.\n",
 			r.Node, r.Next, r.Wait.Round(time.Second))
 	}
