@@ -15,6 +15,7 @@ import (
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 	"vipd/e2e/probe"
+	"vipd/vip"
 )
 
 var webVIP = netip.MustParseAddr("192.168.1.100")
@@ -289,11 +290,13 @@ func (s *scenario) unplugAll(w *probe.Probe, n *harness.Node) {
 	unplugged := time.Now()
 	s.Must(errors.Join(n.Host.Port.CutCarrier(), n.Host.ExtraPorts[0].CutCarrier()))
 	s.Await(n.Name+" releases the VIP", func(context.Context) error {
-		out, err := ip(n.Host.Namespace, "address show dev bond0")
-		if err == nil && strings.Contains(out, webVIP.String()) {
-			err = errors.New("the address is still configured")
-		}
-		return err
+		// Starting ip(8) can take seconds on an emulated machine, which would count towards the delay.
+		return n.Host.Do(func() error {
+			if isConfigured, err := vip.HasAddress(webVIP); !isConfigured {
+				return err
+			}
+			return errors.New("the address is still configured")
+		})
 	})
 	releaseDelay := time.Since(unplugged)
 	s.Await("another node serves the VIP", func(ctx context.Context) error {
