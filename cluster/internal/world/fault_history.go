@@ -424,12 +424,14 @@ func (w *World) briefHold() (lease time.Duration) {
 func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 	history := &h.faults
 	view := h.world.history.view
+	// A lease bridges the commit only if that leaves time for the renewal after it, which takes a round trip.
+	spare := view.Profile.Lease*7/8 - view.Profile.Renew - 2*h.world.slowestDelay()
 	switch {
 	case status.newestConfig == view.Voters.Index && status.view.Voters.Index == view.Voters.Index:
 		history.outdatedSince = time.Time{}
 	case history.outdatedSince.IsZero():
 		history.outdatedSince = now
-	case now.Sub(history.outdatedSince) > view.Profile.Renew:
+	case now.Sub(history.outdatedSince) > min(view.Profile.Renew, spare):
 		history.outdatedAt = now
 	}
 }
