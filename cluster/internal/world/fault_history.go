@@ -197,6 +197,7 @@ func (w *World) sampleView() {
 	}
 	if previous.Voters.Index != view.Voters.Index {
 		w.checkNewVoters(formerQuorums)
+		w.excuseReturningVoter(previous.Voters.Names)
 	}
 	// A failover that is in progress continues with the new lease.
 	isRemoved := func(h *Host) bool { return removesWithoutHandover(previous, view, h) }
@@ -207,6 +208,22 @@ func (w *World) sampleView() {
 	if previous.Voters.Index != view.Voters.Index && !w.isUndisturbed() {
 		w.allowFailover()
 	}
+}
+
+// excuseReturningVoter permits a failover if a voter returns from a reboot just as the voters change, too late for the leader to
+// postpone that. Its first response makes a holder drop the grants that would have bridged the change. The caller holds mu.
+func (w *World) excuseReturningVoter(formerVoters []string) {
+	isReturning := func(name string) bool {
+		voter := &w.Host(name).faults
+		return voter.isUp && voter.waitsUntil.After(time.Now()) && time.Since(voter.unregisteredAt) <= 2*statusInterval
+	}
+	if !slices.ContainsFunc(formerVoters, isReturning) {
+		return
+	}
+	for _, h := range w.hosts {
+		h.faults.outdatedAt = time.Now()
+	}
+	w.allowFailover()
 }
 
 // isFailingOverSince reports whether a failover that was due after a time is still incomplete.
