@@ -29,6 +29,8 @@ type faultHistory struct {
 	degradedAt   time.Time
 	heavyLossAt  time.Time
 	pausedAt     time.Time // by the committed state
+	// lastUnplugAt and previousUnplugAt are when the last two faults of Unplug began.
+	lastUnplugAt, previousUnplugAt time.Time
 
 	// These cache results until the next sample. Computing them each time would take most of the simulator's time.
 	voterExcuses map[*Host]excuse

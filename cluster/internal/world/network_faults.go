@@ -57,6 +57,10 @@ func (w *World) BlockUDP(h *Host) (repair func()) {
 // Unplug makes a host's switch port on the service network stop forwarding, while it keeps its carrier. The cluster
 // uses another network and is not affected.
 func (w *World) Unplug(h *Host) (repair func()) {
+	w.mu.Lock()
+	w.history.previousUnplugAt = w.history.lastUnplugAt
+	w.history.lastUnplugAt = time.Now()
+	w.mu.Unlock()
 	return w.portFault(&h.unplugged, "the service port of "+h.Name+" does not forward")
 }
 

@@ -32,7 +32,9 @@ const heavyLoss = 0.1
 func (h *Host) checkBlackholeIsReal() {
 	w := h.world
 	const probingTime = 5 * time.Second
-	if !w.safetyOnly && time.Since(latest(h.faults.filteredAt, w.history.heavyLossAt)) > probingTime {
+	// Like lost packets, several outages that are too brief for the hellos can hit three probes in a row.
+	isIntermittent := time.Since(w.history.previousUnplugAt) <= probingTime
+	if !w.safetyOnly && !isIntermittent && time.Since(latest(h.faults.filteredAt, w.history.heavyLossAt)) > probingTime {
 		w.fail("%s takes a group for blackholed, although nothing drops its virtual IPs", h.Name)
 	}
 }
