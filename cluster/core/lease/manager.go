@@ -157,7 +157,7 @@ type Status struct {
 	Expiry promise.Instant
 	// AcquiredAt is when the node acquired its current lease. It is [Never] while the node has none.
 	AcquiredAt promise.Instant
-	// Settled is true if a quorum has acknowledged every claim and release of this node.
+	// Settled is true if the voters have acknowledged every claim and release of this node; see [promise.Client.Settled].
 	Settled bool
 	// AwaitsGrants is true while a voter has more grants for this node than its last response had room for.
 	AwaitsGrants bool
@@ -610,7 +610,7 @@ func (m *Manager) publishLease() {
 
 	m.mu.Lock()
 	m.status.Expiry = expiry
-	m.status.Settled = m.client.Settled()
+	m.status.Settled = m.client.Settled(m.now)
 	m.status.AwaitsGrants = m.client.AwaitsGrants(m.now)
 	switch {
 	case hasLease && !hadLease:

@@ -97,6 +97,7 @@ type peer struct {
 	previousSession uint64        // has ended; responses that name it are late
 	number          uint64        // of the latest acknowledged request
 	expiry          Instant       // of this voter's grants
+	respondedAt     Instant       // when its latest response in this session arrived; 0 if none has
 	grantsAcked     uint64        // the client knows the voter's grants up to this change
 	claimsAcked     uint64        // the voter knows the client's claims up to this change
 	hasMoreGrants   bool          // its latest response was full
@@ -213,9 +214,20 @@ func (c *Client) Contested() map[netip.Addr]Instant {
 	return contested
 }
 
-// Settled reports whether a quorum of the voters has acknowledged every claim and release.
-func (c *Client) Settled() bool {
-	return c.isQuorum(func(p *peer) bool { return p.session != 0 && p.claimsAcked >= c.claims.last })
+// Settled reports whether every claim and release has been acknowledged by a quorum of the voters, and by each voter that
+// has responded within the last lease.
+//
+// A quorum alone is not enough for a node that is about to go. That quorum may include the node's own voter, and a successor
+// would then need the grant of a voter that has missed the release.
+func (c *Client) Settled(now Instant) bool {
+	hasAcknowledged := func(p *peer) bool { return p.session != 0 && p.claimsAcked >= c.claims.last }
+	for _, p := range c.peers {
+		isResponding := p.respondedAt != 0 && now.Sub(p.respondedAt) < c.timing.Lease
+		if isResponding && !hasAcknowledged(p) {
+			return false
+		}
+	}
+	return c.isQuorum(hasAcknowledged)
 }
 
 // AwaitsGrants reports whether a voter that still responds may have more grants for the client, and no quorum has sent all
@@ -485,6 +497,7 @@ func (c *Client) handleResponse(now Instant, r RenewResponse) {
 	p.hasMoreGrants = len(r.Grants.List) == PerDatagram
 	p.renewNow = moreClaims || (p.hasMoreGrants && p.grantsAcked < r.Grants.Upto)
 	p.number = r.Number
+	p.respondedAt = now
 	p.expiry = max(p.expiry, r.Expiry)
 	p.claimsAcked = max(p.claimsAcked, r.ClaimsAcked)
 	p.grantsAcked = max(p.grantsAcked, r.Grants.Upto)

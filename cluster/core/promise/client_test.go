@@ -52,6 +52,34 @@ func TestNothingIsReleasedBeforeItIsRemoved(t *testing.T) {
 	}
 }
 
+// A quorum has acknowledged a release, but the third voter has missed it. The client is settled when that voter has
+// acknowledged it too, or has been silent for a lease.
+func TestSettledAwaitsEveryRespondingVoter(t *testing.T) {
+	for _, returns := range []bool{true, false} {
+		n1, now := started("n1")
+		n2, _ := started("n2")
+		n3, _ := started("n3")
+		holder := NewClient(7, 0, fast)
+		exchange(now, holder, n1, VotersCommitted{1, []string{"n1", "n2", "n3"}}, n2, n3)
+		exchange(now, holder, n1, Want{Address: x1, Generation: 1, Rank: Chosen}, n2, n3)
+		exchange(now, holder, n1, Want{Address: x1, Generation: 1, Rank: None}, n2)
+		exchange(now, holder, n1, Removed{x1}, n2)
+		if holder.Settled(now) {
+			t.Fatal("settled, although n3 still grants the address")
+		}
+		if returns {
+			now = now.Add(fast.Renew)
+			exchange(now, holder, n1, Tick{}, n2, n3)
+		} else {
+			exchange(now.Add(fast.Lease/2), holder, n1, Tick{}, n2)
+			now = now.Add(fast.Lease)
+		}
+		if !holder.Settled(now) {
+			t.Errorf("not settled; n3 has returned: %t", returns)
+		}
+	}
+}
+
 // A successor acquired a new address first. It yields to the chosen node only as long as it has not served the address.
 func TestUnusedAddressGoesToTheChosenNode(t *testing.T) {
 	for _, used := range []bool{false, true} {

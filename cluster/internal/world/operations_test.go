@@ -139,6 +139,31 @@ func TestCleanStop(t *testing.T) {
 	})
 }
 
+// The witness misses the datagram with which the holder releases its group. The successor needs the witness's grant as soon
+// as the former holder no longer votes, so that holder has to repeat the release before it goes.
+func TestLostReleaseOfADepartingHolder(t *testing.T) {
+	for name, depart := range map[string]func(*Host){
+		"stop":  (*Host).Stop,
+		"leave": func(h *Host) { mustCall(h, api.LeaveRequest{}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, pairWithWitness, func(w *World) {
+				successor := w.awaitLeader()
+				holder, witness := w.Hosts(successor)[0], w.Host("c")
+				w.Move("g1", holder)
+				w.Sleep(voterChangeTime)
+
+				repair := w.BlockUDP(witness)
+				departed := w.inBackground(func() { depart(holder) })
+				w.awaitHolder("g1", successor, plannedDowntime)
+				repair()
+				w.stays("g1", successor, 3*time.Second)
+				<-departed
+			})
+		})
+	}
+}
+
 // The holder is stopped less than a lease after a preferred host has returned. If that host has received the holder's
 // health report since, the group goes directly to it, and not first to a third host.
 func TestCleanStopAfterPreferredHostReturns(t *testing.T) {
