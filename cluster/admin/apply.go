@@ -129,11 +129,12 @@ func checkLeaseIsFeasible(in status.Input, lease time.Duration) error {
 	if lease >= in.State.Profile.Lease {
 		return nil
 	}
+	liveness := status.Liveness(in)
 	fast := 0
 	var tooSlow []string
 	for _, voter := range in.State.Voters.Names {
 		switch roundTrip := in.Peers[voter].RoundTrip; {
-		case status.Liveness(in, voter) != api.Alive:
+		case liveness[voter] != api.Alive:
 		case roundTrip > status.MaxRoundTrip(lease):
 			tooSlow = append(tooSlow, fmt.Sprintf("the round trip to %s takes %v", voter, roundTrip.Round(time.Millisecond)))
 		default:

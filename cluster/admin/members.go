@@ -46,7 +46,7 @@ func (h handler) checkRemove(target *state.Node, force bool) error {
 	if name == h.Self.Node {
 		return fmt.Errorf("%s is this node: remove it with `vipctl leave`", name)
 	}
-	running := target.Live() || status.Liveness(h.input(), name) == api.NoLease
+	running := target.Live() || status.Liveness(h.input())[name] == api.NoLease
 	if running && !force {
 		return fmt.Errorf("%s is alive: run `vipctl leave` there, or use --force to remove it from here", name)
 	}

@@ -48,11 +48,7 @@ func (h handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progr
 // isUnderWay reports whether a group has yet to arrive at its assigned holder. One whose address another host uses never will.
 func (h handler) isUnderWay(view *state.State, group string) bool {
 	g := view.Groups[group]
-	if g == nil || h.isPlaced(view, g) {
-		return false
-	}
-	report := h.report(view.Assignments[group].Holder)
-	return status.AddressInUse(view, g, &report) == ""
+	return g != nil && !h.isPlaced(view, g) && h.addressConflict(view, g) == ""
 }
 
 // commitMove commits the move of a group. The command has no effect if the assignment has changed since the move was

@@ -49,8 +49,7 @@ func (h handler) unheldGroups(view *state.State) (unheld []string, done bool) {
 		case holder == "":
 			unassigned = append(unassigned, name)
 		case !h.isPlaced(view, g):
-			report := h.report(holder)
-			conflict := status.AddressInUse(view, g, &report)
+			conflict := h.addressConflict(view, g)
 			if conflict == "" {
 				return nil, false
 			}
@@ -80,6 +79,12 @@ func (h handler) unheldGroups(view *state.State) (unheld []string, done bool) {
 	}
 	slices.Sort(unheld)
 	return unheld, true
+}
+
+// addressConflict describes the foreign host that keeps a group's assigned holder from serving it, or returns "".
+func (h handler) addressConflict(view *state.State, g *state.Group) string {
+	report := h.report(view.Assignments[g.Name].Holder)
+	return status.AddressInUse(view, g, &report)
 }
 
 // isPlaced reports whether the assigned holder of a group has taken it over. That is trivially true of a group that

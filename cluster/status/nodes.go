@@ -7,8 +7,8 @@ import (
 	"vipd/cluster/core/promise"
 )
 
-// Liveness returns the state of one member.
-func Liveness(in Input, node string) api.NodeState { return newCluster(in).nodes[node] }
+// Liveness returns the state of each member, by name.
+func Liveness(in Input) map[string]api.NodeState { return newCluster(in).nodes }
 
 // liveness decides the state of a node. The Raft log alone is not enough: it changes only while there is a leader.
 func (c *cluster) liveness(name string) api.NodeState {
