@@ -147,7 +147,8 @@ func TestNewProcessInheritsFromFallbackMaster(t *testing.T) {
 	}
 }
 
-// A node that is cut off and runs the fallback says nothing about the routers that the holder with the lease hears.
+// A partitioned node becomes MASTER in the fallback while the holder still has its lease. The next router continues from the
+// holder's state, not from that node's.
 func TestFallbackMasterDoesNotOverruleTheHolder(t *testing.T) {
 	s := newScene(t, state.New())
 	s.receive("holder", reportOf(1, vrrp.Backup))

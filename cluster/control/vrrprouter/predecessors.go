@@ -193,8 +193,10 @@ func (p *Predecessors) of(group string) (predecessor, bool) {
 	return last, known
 }
 
-// isNextPredecessor reports whether a node's router replaces the recorded one. In the fallback every node runs a router. Of those
-// on other nodes only a MASTER counts, and only if no router with a lease is running.
+// isNextPredecessor reports whether a reported router replaces the recorded one.
+//
+// Normally only the holder runs a router, so the newest report counts. In the fallback, every node runs one without a lease.
+// Such a router on another node counts only if it is MASTER, and if no holder with a lease has reported recently.
 func (p *Predecessors) isNextPredecessor(node string, s health.RouterStatus, last predecessor, now promise.Instant) bool {
 	if s.Generation < last.generation {
 		return false

@@ -202,8 +202,10 @@ func (w *World) checkAvailability(takeSample bool) bool {
 	return true
 }
 
-// checkNewVoters fails the scenario if the former voters had a working quorum, and every quorum of the new ones has a host that
-// had long stopped receiving datagrams. Such a host looks alive, because it still sends them. The caller holds mu.
+// checkNewVoters fails the scenario if a change of the voters has cost the cluster a quorum that was working.
+//
+// A host whose firewall drops incoming datagrams looks alive, because it still sends them, but it cannot grant a lease. The
+// leader must not choose voters whose every quorum needs such a host. The caller holds mu.
 func (w *World) checkNewVoters(formerQuorums [][]*Host) {
 	chosenAfter := time.Now().Add(-voterChangeTime)
 	hasWorked := func(quorum []*Host) bool {

@@ -29,8 +29,9 @@ type faultHistory struct {
 	degradedAt   time.Time
 	heavyLossAt  time.Time
 	pausedAt     time.Time // by the committed state
-	// lastUnplugAt and previousUnplugAt are when the last two faults of Unplug began.
-	lastUnplugAt, previousUnplugAt time.Time
+
+	lastUnplugAt     time.Time // when a service port last stopped forwarding, on any host
+	previousUnplugAt time.Time // when that happened the time before
 
 	// These cache results until the next sample. Computing them each time would take most of the simulator's time.
 	voterExcuses map[*Host]excuse
@@ -186,34 +187,40 @@ func (w *World) sampleView() {
 	if previous == view {
 		return
 	}
-	// New voters do not undo a loss of quorum among the old ones, whose effect may still be to come.
-	for _, h := range w.hosts {
-		if previous != nil && previous.Voters.Index != view.Voters.Index {
-			h.faults.lapsedAt = latest(h.faults.lapsedAt, earliest(time.Now(), w.quorumExcuse(h).until))
-		}
-	}
-	formerQuorums := history.quorums
-	history.quorums = w.quorumsOf(view.Voters.Names)
 	if previous == nil {
+		history.quorums = w.quorumsOf(view.Voters.Names)
 		return
 	}
 	if previous.Voters.Index != view.Voters.Index {
-		w.checkNewVoters(formerQuorums)
-		w.excuseReturningVoter(previous.Voters.Names)
+		w.followVoterChange(previous.Voters.Names)
 	}
 	// A failover that is in progress continues with the new lease.
 	isRemoved := func(h *Host) bool { return removesWithoutHandover(previous, view, h) }
 	if previous.ProfileIndex != view.ProfileIndex || slices.ContainsFunc(w.hosts, isRemoved) {
 		w.allowFailover()
 	}
+}
+
+// followVoterChange switches to the quorums of the voters that have just been committed. The caller holds mu.
+func (w *World) followVoterChange(formerVoters []string) {
+	// New voters do not undo a loss of quorum among the old ones, whose effect may still be to come.
+	for _, h := range w.hosts {
+		h.faults.lapsedAt = latest(h.faults.lapsedAt, earliest(time.Now(), w.quorumExcuse(h).until))
+	}
+	formerQuorums := w.history.quorums
+	w.history.quorums = w.quorumsOf(w.history.view.Voters.Names)
+	w.checkNewVoters(formerQuorums)
+	w.excuseReturningVoter(formerVoters)
 	// New voters can turn an earlier fault into a partition of a holder.
-	if previous.Voters.Index != view.Voters.Index && !w.isUndisturbed() {
+	if !w.isUndisturbed() {
 		w.allowFailover()
 	}
 }
 
-// excuseReturningVoter permits a failover if a voter returns from a reboot just as the voters change, too late for the leader to
-// postpone that. Its first response makes a holder drop the grants that would have bridged the change. The caller holds mu.
+// excuseReturningVoter permits a failover if a voter returns from a reboot at the moment when the voters change.
+//
+// A holder bridges such a change with the grants of the former voters, and drops those when one of them turns out to have
+// restarted. The leader postpones the change if it knows of the restart, but here it cannot know yet. The caller holds mu.
 func (w *World) excuseReturningVoter(formerVoters []string) {
 	isReturning := func(name string) bool {
 		voter := &w.Host(name).faults
@@ -376,8 +383,8 @@ func isSuccessor(view *state.State, h *Host) bool {
 	return false
 }
 
-// sampleRemovals allows a failover when a voter that lags behind learns of the removal of a host that is still active. The
-// removal takes effect only then.
+// sampleRemovals allows a failover when a voter that lags behind learns of the removal of a host that still serves or claims
+// addresses. The voter keeps its grants to that host for one more lease.
 func (h *Host) sampleRemovals(status memberStatus) {
 	w := h.world
 	before := h.faults.view
@@ -388,7 +395,9 @@ func (h *Host) sampleRemovals(status memberStatus) {
 	}
 	for _, other := range w.Hosts(h) {
 		isActive := len(other.hooks) > 0 || slices.ContainsFunc(w.addresses(), other.serves)
-		if isActive && removesWithoutHandover(before, status.view, other) {
+		entry := w.history.view.Nodes[other.Name]
+		mayStillClaim := other.memberStatus().member != nil && (entry == nil || entry.Leaving)
+		if (isActive || mayStillClaim) && removesWithoutHandover(before, status.view, other) {
 			w.allowFailover()
 		}
 	}

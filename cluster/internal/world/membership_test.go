@@ -133,7 +133,7 @@ func TestWitnessIsNeverTheOnlyVoter(t *testing.T) {
 	})
 }
 
-// The only host that can hold a group does not become a witness. The other one can, although a pair needs both for a quorum.
+// The holder cannot become a witness while the only other host is drained. It can once that host is eligible again.
 func TestLastEligibleHostDoesNotBecomeAWitness(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
 		holder, drained := w.Host("a"), w.Host("b")

@@ -33,7 +33,7 @@ func TestAdvertise(t *testing.T) {
 	}
 }
 
-// With a cluster section, a witness would have the cluster secret, and would join as a host.
+// A witness must not know the cluster secret, so its node file may not have the section that names the secret.
 func TestWitnessHasNoClusterSection(t *testing.T) {
 	_, err := Parse("f", []byte("witness: true\ncluster: {members: [192.0.2.1, 192.0.2.2], secret_file: /etc/vipd/secret}"))
 	if err == nil || !strings.Contains(err.Error(), "`vipctl witness`") {
