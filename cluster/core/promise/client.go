@@ -84,6 +84,8 @@ type Client struct {
 	roundSentAt Instant // when that request was sent
 	renewNow    bool    // a request to all voters is due at once
 
+	claimsChangedAt Instant // when a claim or a release last changed
+
 	// headStart is how early the client gives up an address whose grants expire before the lease. The fence has one
 	// deadline, and closes early by an eighth of the time that was left when it got that deadline. Such an address would
 	// otherwise interrupt all others.
@@ -97,7 +99,6 @@ type peer struct {
 	previousSession uint64        // has ended; responses that name it are late
 	number          uint64        // of the latest acknowledged request
 	expiry          Instant       // of this voter's grants
-	respondedAt     Instant       // when its latest response in this session arrived; 0 if none has
 	grantsAcked     uint64        // the client knows the voter's grants up to this change
 	claimsAcked     uint64        // the voter knows the client's claims up to this change
 	hasMoreGrants   bool          // its latest response was full
@@ -135,8 +136,13 @@ func NewClient(id, previous LeaseID, timing Timing) *Client {
 
 // Step handles an event and returns the actions to perform, in order. now must never decrease.
 func (c *Client) Step(now Instant, event ClientEvent) []ClientAction {
+	lastChange := c.claims.last
 	c.handle(now, event)
-	return append(c.updateHeld(now), c.sendRequests(now)...)
+	actions := c.updateHeld(now)
+	if c.claims.last != lastChange {
+		c.claimsChangedAt = now
+	}
+	return append(actions, c.sendRequests(now)...)
 }
 
 // Deadline returns when the next [Tick] is due.
@@ -214,16 +220,16 @@ func (c *Client) Contested() map[netip.Addr]Instant {
 	return contested
 }
 
-// Settled reports whether every claim and release has been acknowledged by a quorum of the voters, and by each voter that
-// has responded within the last lease.
+// Settled reports whether a quorum of the voters has acknowledged every claim and release. For one lease after a change, it
+// also waits for every other voter that keeps a session of this client.
 //
 // A quorum alone is not enough for a node that is about to go. That quorum may include the node's own voter, and a successor
 // would then need the grant of a voter that has missed the release.
 func (c *Client) Settled(now Instant) bool {
 	hasAcknowledged := func(p *peer) bool { return p.session != 0 && p.claimsAcked >= c.claims.last }
+	isChangeRecent := now.Sub(c.claimsChangedAt) < c.timing.Lease
 	for _, p := range c.peers {
-		isResponding := p.respondedAt != 0 && now.Sub(p.respondedAt) < c.timing.Lease
-		if isResponding && !hasAcknowledged(p) {
+		if isChangeRecent && now.Before(p.expiry) && !hasAcknowledged(p) {
 			return false
 		}
 	}
@@ -497,7 +503,6 @@ func (c *Client) handleResponse(now Instant, r RenewResponse) {
 	p.hasMoreGrants = len(r.Grants.List) == PerDatagram
 	p.renewNow = moreClaims || (p.hasMoreGrants && p.grantsAcked < r.Grants.Upto)
 	p.number = r.Number
-	p.respondedAt = now
 	p.expiry = max(p.expiry, r.Expiry)
 	p.claimsAcked = max(p.claimsAcked, r.ClaimsAcked)
 	p.grantsAcked = max(p.grantsAcked, r.Grants.Upto)

@@ -53,8 +53,8 @@ func TestNothingIsReleasedBeforeItIsRemoved(t *testing.T) {
 }
 
 // A quorum has acknowledged a release, but the third voter has missed it. The client is settled when that voter has
-// acknowledged it too, or has been silent for a lease.
-func TestSettledAwaitsEveryRespondingVoter(t *testing.T) {
+// acknowledged it too, or after one lease. That limit also applies to the long lease of a restart-hold.
+func TestSettledAwaitsEveryVoter(t *testing.T) {
 	for _, returns := range []bool{true, false} {
 		n1, now := started("n1")
 		n2, _ := started("n2")
@@ -62,6 +62,9 @@ func TestSettledAwaitsEveryRespondingVoter(t *testing.T) {
 		holder := NewClient(7, 0, fast)
 		exchange(now, holder, n1, VotersCommitted{1, []string{"n1", "n2", "n3"}}, n2, n3)
 		exchange(now, holder, n1, Want{Address: x1, Generation: 1, Rank: Chosen}, n2, n3)
+		for _, p := range holder.peers {
+			p.expiry = now.Add(time.Minute)
+		}
 		exchange(now, holder, n1, Want{Address: x1, Generation: 1, Rank: None}, n2)
 		exchange(now, holder, n1, Removed{x1}, n2)
 		if holder.Settled(now) {
