@@ -49,7 +49,7 @@ func (m *Member) ReleaseGroups(ctx context.Context, progress api.Progress) error
 	m.Lease.ExtendUntil(0)
 	m.Control.SetStopping(true)
 	// Without a quorum no release is acknowledged, and the leases simply expire.
-	for !m.Control.Addresses.IsIdle() || (m.HasLease() && !m.Lease.Status().Settled) {
+	for !m.Control.Addresses.HasReleasedAll() || (m.HasLease() && !m.Lease.Status().Settled) {
 		if !loop.Sleep(ctx, time.Millisecond) {
 			return fmt.Errorf("release the addresses: %w", ctx.Err())
 		}

@@ -66,6 +66,18 @@ func TestStopGivesTheAddressBack(t *testing.T) {
 	s.expectClaim("when the stop is called off", promise.Chosen, false)
 }
 
+// A node that serves nothing may still be in line. Its stop is complete only when it has withdrawn that claim.
+func TestStopIsCompleteOnlyAfterAStep(t *testing.T) {
+	s := newScene(t)
+	s.specify(clustertest.Group("web", "10.0.0.1/24"))
+	s.move("web", "b")
+	s.step()
+	s.reconciler.SetStopping(true)
+	clustertest.Diff(t, "released before the step", false, s.reconciler.HasReleasedAll())
+	s.step()
+	clustertest.Diff(t, "released after the step", true, s.reconciler.HasReleasedAll())
+}
+
 func TestHandoverWaitsForTheScripts(t *testing.T) {
 	for _, releaseErr := range []error{nil, errors.New("exit status 1")} {
 		s := sceneWithHooks(t)
@@ -76,12 +88,12 @@ func TestHandoverWaitsForTheScripts(t *testing.T) {
 		s.expectStep("before release", removeFirst...)
 		s.expectScript("release")
 		s.expectClaim("during release", promise.Leave, true)
-		clustertest.Diff(t, "idle during release", false, s.reconciler.IsIdle())
+		clustertest.Diff(t, "idle during release", false, s.reconciler.isIdle)
 
 		s.endScript(releaseErr)
 		s.expectStep("after release")
 		s.expectClaim("after release", promise.None, false)
-		clustertest.Diff(t, "idle after release", true, s.reconciler.IsIdle())
+		clustertest.Diff(t, "idle after release", true, s.reconciler.isIdle)
 		failed := condition.List(s.reconciler.Status().Conditions).Has(condition.ReleaseFailed, "web")
 		clustertest.Diff(t, "failure reported", releaseErr != nil, failed)
 	}
@@ -124,7 +136,7 @@ func TestLosingTheLeaseWaitsForNoScript(t *testing.T) {
 	s.expectStep("after prepare", addFirst...)
 	s.gate.Shut()
 	s.expectStep("while serving", removeFirst...)
-	clustertest.Diff(t, "idle", true, s.reconciler.IsIdle())
+	clustertest.Diff(t, "idle", true, s.reconciler.isIdle)
 }
 
 func TestMoveDuringPrepareKillsItAndRunsRelease(t *testing.T) {
@@ -146,7 +158,7 @@ func TestPrepareWaitsForTheWholeGroup(t *testing.T) {
 	s.assign("web", "a")
 	s.grant("10.0.0.1")
 	s.expectStep("with one grant")
-	clustertest.Diff(t, "idle", true, s.reconciler.IsIdle())
+	clustertest.Diff(t, "idle", true, s.reconciler.isIdle)
 	s.grant("10.0.0.2")
 	s.expectStep("with both grants")
 	s.expectScript("prepare")

@@ -149,6 +149,7 @@ type Reconciler struct {
 
 	mu         sync.Mutex
 	active     ActiveGroups
+	isIdle     bool // the last step left no virtual IP on the host and no script running
 	refusals   backoffs
 	movedLinks map[string]bool // links whose addresses have to be announced again
 }
@@ -235,7 +236,8 @@ func (r *Reconciler) LinksChanged(links []string) {
 
 // Clear removes all virtual IPs from the host. It must not be called while Run is running.
 func (r *Reconciler) Clear() {
-	r.publish(r.Active().SpecIndex, nil, r.opts.Server.Serve(nil), false)
+	active := ActiveGroups{SpecIndex: r.Active().SpecIndex, Stopping: r.stopping.Load()}
+	r.publish(active, nil, r.opts.Server.Serve(nil))
 }
 
 // Active returns what this node is serving. The caller must not modify the result.
@@ -248,11 +250,12 @@ func (r *Reconciler) Active() ActiveGroups {
 // ActiveChanged returns the topic that is notified when the result of Active changes.
 func (r *Reconciler) ActiveChanged() *loop.Topic { return &r.activeChanged }
 
-// IsIdle reports whether the host has no virtual IP, and no prepare or release script is running.
-func (r *Reconciler) IsIdle() bool {
+// HasReleasedAll reports whether [Reconciler.SetStopping] has had its full effect: the node has withdrawn its claims, the host
+// has no virtual IP, and no prepare or release script is running.
+func (r *Reconciler) HasReleasedAll() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.opts.Server.OnHost()) == 0 && len(r.active.Handovers) == 0
+	return r.active.Stopping && r.isIdle
 }
 
 // Unrecorded returns the command that records the moves to this node which the Raft log lacks, or nil.
@@ -313,7 +316,8 @@ func (r *Reconciler) step() (settled bool) {
 		r.recordTakeovers(cluster, o, p, actions.serve)
 	}
 	// This follows recordTakeovers, because subscribers call Unrecorded.
-	r.publish(view.SpecIndex, actions.serve, update, o.fallback != nil)
+	active := ActiveGroups{SpecIndex: view.SpecIndex, WithoutLease: o.fallback != nil, Stopping: o.stopping}
+	r.publish(active, actions.serve, update)
 	r.opts.Routers.FinishStopped(cluster)
 	r.announceAgain(actions.serve)
 	return update.Complete && !p.provisional && len(o.suspended) == 0
@@ -477,16 +481,11 @@ func whyYielded(cluster health.Cluster, group string) state.Reason {
 	return state.Reason{Cause: state.NodeUnhealthy, Node: holder, Detail: why}
 }
 
-// publish makes the result of an update visible to other goroutines.
-func (r *Reconciler) publish(specIndex uint64, served []state.Holding, update lease.Update, withoutLease bool) {
+// publish makes the result of an update visible to other goroutines. It fills in the groups and the handovers of after.
+func (r *Reconciler) publish(after ActiveGroups, served []state.Holding, update lease.Update) {
 	before := r.Active()
-	after := ActiveGroups{
-		SpecIndex:    specIndex,
-		Groups:       map[string]uint64{},
-		Handovers:    r.handovers.inProgress(),
-		WithoutLease: withoutLease,
-		Stopping:     r.stopping.Load(),
-	}
+	after.Groups = map[string]uint64{}
+	after.Handovers = r.handovers.inProgress()
 	isPresent := func(a state.Address) bool { return update.Has(a.Prefix.Addr()) }
 	for _, h := range served {
 		_, wasActive := before.Groups[h.Group]
@@ -495,8 +494,10 @@ func (r *Reconciler) publish(specIndex uint64, served []state.Holding, update le
 			after.Groups[h.Group] = h.Generation
 		}
 	}
+	isIdle := len(r.opts.Server.OnHost()) == 0 && len(after.Handovers) == 0
 	r.mu.Lock()
 	r.active = after
+	r.isIdle = isIdle
 	r.mu.Unlock()
 	if reflect.DeepEqual(before, after) {
 		return

@@ -34,7 +34,7 @@ func TestOpensTheFenceFirstAndAnnouncesLast(t *testing.T) {
 	s.specify(clustertest.Group("web", "10.0.0.1/24"))
 	s.move("web", "a")
 	clustertest.Diff(t, "settled", true, s.expectStep("to add", addFirst...))
-	clustertest.Diff(t, "idle", false, s.reconciler.IsIdle())
+	clustertest.Diff(t, "idle", false, s.reconciler.isIdle)
 	s.expectStep("of a second step")
 }
 
@@ -42,7 +42,7 @@ func TestBlocksBeforeRemoving(t *testing.T) {
 	s := sceneServing(t, "10.0.0.1/24")
 	s.move("web", "b")
 	clustertest.Diff(t, "settled", true, s.expectStep("to remove", removeFirst...))
-	clustertest.Diff(t, "idle", true, s.reconciler.IsIdle())
+	clustertest.Diff(t, "idle", true, s.reconciler.isIdle)
 	s.expectStep("of a second step")
 }
 
@@ -175,7 +175,7 @@ func TestAdoptedAddresses(t *testing.T) {
 	}
 	s.start()
 
-	clustertest.Diff(t, "idle", false, s.reconciler.IsIdle())
+	clustertest.Diff(t, "idle", false, s.reconciler.isIdle)
 	s.expectStep("with an older state")
 	s.assign("web", "a")
 	s.expectStep("with the same state", "announce 10.0.0.1")

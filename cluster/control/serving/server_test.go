@@ -17,7 +17,7 @@ func TestAddressThatCannotBeRemovedStaysBlocked(t *testing.T) {
 	s.host.cannotDrop = "10.0.0.1/24"
 	s.move("web", "b")
 	clustertest.Diff(t, "settled", false, s.expectStep("at first", removeFirst...))
-	clustertest.Diff(t, "idle", false, s.reconciler.IsIdle())
+	clustertest.Diff(t, "idle", false, s.reconciler.isIdle)
 	clustertest.Diff(t, "fence", map[string]bool{"10.0.0.1": false}, s.fence.state())
 
 	s.host.cannotDrop = ""
