@@ -283,7 +283,9 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.diskFailedAt, status.diskFailed)
 	mark(&history.startedAt, hasStarted)
 	mark(&history.amnesiaAt, hasStarted && !history.hasSavedGrants)
-	history.hasSavedGrants = history.hasSavedGrants || status.registered
+	// A start that fails on a full disk breaks the chain of saved grants, as a crash during the start does.
+	failsToStart := h.process != nil && status.member == nil && h.disk.broken != nil
+	history.hasSavedGrants = (history.hasSavedGrants || status.registered) && !failsToStart
 	// The return of a daemon ends a fault. A clean restart alone costs nothing, but it can prolong a failover that another
 	// fault causes: the new process keeps the grants of its predecessor for one more lease.
 	if hasStarted && (hadFailed || h.world.isFailingOverSince(history.ranAt) || h.world.isAnotherHostDisturbed(h)) {
