@@ -181,7 +181,18 @@ func (c *Core) isMember(node string) bool {
 // mayLead reports whether this node accepts a witness as Raft's leader. A joining node receives the log from its beginning,
 // which may predate the witness.
 func (c *Core) mayLead(witness string) bool {
-	return !c.Raft.IsAdmitted() || c.inConfiguration(witness)
+	return !c.Raft.IsAdmitted() || c.inConfiguration(witness) || c.mayRemovalBeLost(witness)
+}
+
+// mayRemovalBeLost reports whether this node's log has taken a member out of the configuration, and that entry may not be
+// committed. The other voters can then elect that member, which overwrites the entry.
+func (c *Core) mayRemovalBeLost(node string) bool {
+	if c.Raft.NewestConfig() == c.View().Voters.Index {
+		return false
+	}
+	// The view lags after a restart. But the leader deletes a member from the state only when its removal is committed.
+	latest, _, err := c.Raft.StateAtLogEnd()
+	return err == nil && latest.Nodes[node] != nil
 }
 
 // inConfiguration reports whether a node is in Raft's latest configuration. A joining node has none yet, and has to

@@ -119,6 +119,16 @@ func TestRemovedWitnessStaysOut(t *testing.T) {
 		}
 		expectLockedOut()
 
+		// After a restart without a leader, a host does not know which entries of its log are committed.
+		other.PowerOff()
+		crashAndRestart(holder)
+		w.Sleep(time.Second)
+		if thief.reachesRaft(holder) {
+			w.Fail("the removed witness reaches Raft on a host that has just restarted")
+		}
+		other.Start()
+		w.Rejoined()
+
 		w.joinWith(witness, w.token(holder))
 		expectLockedOut()
 		other.PowerOff()

@@ -84,6 +84,32 @@ func TestOnlyTheLeaderHasTheNewestVoters(t *testing.T) {
 	}
 }
 
+// The leader dies when it alone has the removal of the witness. The other host then elects the witness, whose log is longer
+// than its own. The former leader has to accept that witness, although its own configuration no longer has it.
+func TestWitnessLeadsAfterItsRemovalIsLost(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		leader, witness := w.awaitLeader(), w.Host("c")
+		other := w.Hosts(leader, witness)[0]
+		// With this role, the witness does not hand leadership to a host by itself.
+		mustCall(leader, api.RoleRequest{Node: witness.Name, Role: "voter"})
+		w.Sleep(voterChangeTime)
+		repair := w.CutPath(leader, other)
+		w.inBackground(func() { try(leader, api.RemoveRequest{Node: witness.Name, Force: true}) })
+		w.awaitLog("removing a member from the configuration")
+		w.Sleep(20 * time.Millisecond)
+		leader.PowerOff()
+		witness.PowerOff()
+		witness.Start()
+		crashAndRestart(other)
+		repair()
+		w.Within(electionTime, "the witness leads", func() bool { return w.Leader() == witness })
+
+		leader.Start()
+		w.Within(settleTimeout, "the witness is removed", func() bool { return len(w.statusAt(leader).Nodes) == 2 })
+		w.Settle()
+	})
+}
+
 // A learner that the leader cannot connect to does not keep another one from replacing a dead voter.
 func TestUnreachableLearnerIsPassedOver(t *testing.T) {
 	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
