@@ -530,7 +530,8 @@ func (w *World) outranksFailingHolder(h *Host, g *groupHistory) bool {
 		return true
 	}
 	mayPreempt := g.spec.Preempt && g.spec.PreemptDelay == 0 && !w.history.view.Assignments[g.spec.Name].Pinned
-	return mayPreempt && g.spec.PriorityOn(h.Name) > g.spec.PriorityOn(g.holder.Name)+weight
+	isLastChoice := h.memberStatus().blackholes > 0 // checkBlackholeIsReal has accepted the reason
+	return mayPreempt && !isLastChoice && g.spec.PriorityOn(h.Name) > g.spec.PriorityOn(g.holder.Name)+weight
 }
 
 // longestOrdinaryLease returns the profile's lease, or that of an earlier profile if a node may still be using it.

@@ -30,8 +30,8 @@ type faultHistory struct {
 	heavyLossAt  time.Time
 	pausedAt     time.Time // by the committed state
 
-	lastUnplugAt     time.Time // when a service port last stopped forwarding, on any host
-	previousUnplugAt time.Time // when that happened the time before
+	// earlierPortOutageAt is when a service port, on any host, was last down before the latest such outage began.
+	earlierPortOutageAt time.Time
 
 	// These cache results until the next sample. Computing them each time would take most of the simulator's time.
 	voterExcuses map[*Host]excuse

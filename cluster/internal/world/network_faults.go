@@ -58,8 +58,7 @@ func (w *World) BlockUDP(h *Host) (repair func()) {
 // uses another network and is not affected.
 func (w *World) Unplug(h *Host) (repair func()) {
 	w.mu.Lock()
-	w.history.previousUnplugAt = w.history.lastUnplugAt
-	w.history.lastUnplugAt = time.Now()
+	w.history.earlierPortOutageAt = latestOf(w.hosts, func(f *hostHistory) time.Time { return f.portDownAt })
 	w.mu.Unlock()
 	return w.portFault(&h.unplugged, "the service port of "+h.Name+" does not forward")
 }

@@ -34,7 +34,7 @@ func (h *Host) checkBlackholeIsReal() {
 	const probingTime = 5 * time.Second
 	// Like lost packets, several outages that are too brief for the hellos can hit three probes in a row. A probe
 	// passes the prober's port as well as the holder's, so the outages may be on different hosts.
-	isIntermittent := time.Since(w.history.previousUnplugAt) <= probingTime
+	isIntermittent := time.Since(w.history.earlierPortOutageAt) <= probingTime
 	if !w.safetyOnly && !isIntermittent && time.Since(latest(h.faults.filteredAt, w.history.heavyLossAt)) > probingTime {
 		w.fail("%s takes a group for blackholed, although nothing drops its virtual IPs", h.Name)
 	}
