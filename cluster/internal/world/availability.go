@@ -260,9 +260,13 @@ func (w *World) followGroup(g *groupHistory) {
 		g.hasFailedTarget = false
 	}
 	// The leader takes a group from an ineligible holder even if no node can take over. If the commit has to wait for an
-	// election, that holder may have recovered by then.
-	if assignment.Holder == "" && g.holder != nil && now.Sub(w.ineligibleAt(g.holder, g)) < recoveryTime {
-		g.unclaimedAt = now
+	// election, that holder may have recovered by then. The next assignment then follows before the next sample.
+	if g.holder != nil && (assignment.Holder == "" || g.reassignedAt.Equal(now)) {
+		eligibleFor := now.Sub(w.ineligibleAt(g.holder, g))
+		hasRecovered := eligibleFor > checkInterval
+		if eligibleFor < recoveryTime && (assignment.Holder == "" || hasRecovered) {
+			g.unclaimedAt = now
+		}
 	}
 	w.followTarget(g, assignment)
 	for _, h := range w.hosts {
