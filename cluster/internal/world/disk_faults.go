@@ -95,7 +95,7 @@ func (w *World) isIndispensableAndRolledBack(h *Host) bool {
 }
 
 // newestLogIfNoElection returns the host with the newest log, if rolledBack can vote for no candidate: either no voter has
-// the entries that it once had, or it takes itself for the only voter. A learner may have those entries, but cannot be
+// the entries and the term that it once had, or it takes itself for the only voter. A learner may have those, but cannot be
 // elected. It returns nil otherwise, and while some daemon is not running.
 func (w *World) newestLogIfNoElection(rolledBack *Host) *Host {
 	w.mu.Lock()
@@ -107,7 +107,8 @@ func (w *World) newestLogIfNoElection(rolledBack *Host) *Host {
 	for _, h := range w.hosts {
 		status := h.memberStatus()
 		hasLostEntries := !rolledBack.faults.longestLog.IsNewer(status.logEnd)
-		mayBeElected := hasLostEntries && w.history.view.Votes(h.Name) && !rolledBack.memberStatus().isOnlyVoter
+		hasLostTerm := status.logEnd.CurrentTerm >= rolledBack.faults.longestLog.CurrentTerm
+		mayBeElected := hasLostEntries && hasLostTerm && w.history.view.Votes(h.Name) && !rolledBack.memberStatus().isOnlyVoter
 		if status.member == nil || mayBeElected {
 			return nil
 		}

@@ -215,7 +215,7 @@ func (o *operator) finish() {
 }
 
 // recoverFromLostEntries runs `vipctl recover` in the cases in which a single rollback needs it: one of at most two voters has
-// lost entries that no other voter has, or the entry that added the other voter. See storage/README.md.
+// lost entries or a term that no other voter has, or the entry that added the other voter. See storage/README.md.
 func (o *operator) recoverFromLostEntries() {
 	w := o.world
 	for _, h := range w.hosts {
