@@ -126,7 +126,20 @@ func (s *synced) record(f *os.File, root string) error {
 			s.names[dir][e.Name()] = inode(info)
 		}
 	}
+	s.forgetDeletedDirs(dir)
 	return err
+}
+
+// forgetDeletedDirs drops the directories below parent that were gone when parent was synced.
+func (s *synced) forgetDeletedDirs(parent string) {
+	for dir := range s.names {
+		below, err := filepath.Rel(parent, dir)
+		child, _, _ := strings.Cut(below, "/")
+		isBelow := err == nil && child != "." && child != ".."
+		if _, exists := s.names[parent][child]; isBelow && !exists {
+			delete(s.names, dir)
+		}
+	}
 }
 
 func inode(info fs.FileInfo) uint64 { return info.Sys().(*syscall.Stat_t).Ino }

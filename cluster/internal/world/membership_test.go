@@ -273,6 +273,24 @@ func TestHostWithSlowDiskLeaves(t *testing.T) {
 	})
 }
 
+// A host that has left loses power while `vipctl leave` is repeated. Its daemon starts again, whichever write was the last.
+func TestPowerLossDuringRepeatedLeave(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1, LogBytes: 4096}, func(w *World) {
+		for after := 50 * time.Millisecond; after < time.Second; after += 50 * time.Millisecond {
+			h := w.Host("c")
+			mustCall(h, api.LeaveRequest{})
+			h.SlowDisk(130 * time.Millisecond)
+			interrupted := w.inBackground(func() { try(h, api.LeaveRequest{}) })
+			w.Sleep(after)
+			h.PowerOff()
+			<-interrupted
+			h.SlowDisk(0)
+			h.Start()
+			w.joinWith(h, w.token(w.Host("a")))
+		}
+	})
+}
+
 // A partitioned host cannot leave. It remains a member, and can hold groups again when the partition has healed.
 func TestLeaveFailsWithoutQuorum(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
