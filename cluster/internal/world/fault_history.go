@@ -462,6 +462,10 @@ func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 	case history.outdatedSince.IsZero():
 		history.outdatedSince = now
 	case now.Sub(history.outdatedSince) > min(view.Profile.Renew, spare):
+		// A commit that begins to stall can cost a holder this node's vote, and its groups then need a failover.
+		if history.outdatedAt.Before(history.outdatedSince) && status.newestConfig > view.Voters.Index {
+			h.world.allowFailover()
+		}
 		history.outdatedAt = now
 	}
 }
