@@ -259,14 +259,8 @@ func (w *World) followGroup(g *groupHistory) {
 		g.reassignedAt = now
 		g.hasFailedTarget = false
 	}
-	// The leader takes a group from an ineligible holder even if no node can take over. If the commit has to wait for an
-	// election, that holder may have recovered by then. The next assignment then follows before the next sample.
-	if g.holder != nil && (assignment.Holder == "" || g.reassignedAt.Equal(now)) {
-		eligibleFor := now.Sub(w.ineligibleAt(g.holder, g))
-		hasRecovered := eligibleFor > checkInterval
-		if eligibleFor < recoveryTime && (assignment.Holder == "" || hasRecovered) {
-			g.unclaimedAt = now
-		}
+	if w.mayHaveBeenUnassigned(g, assignment) {
+		g.unclaimedAt = now
 	}
 	w.followTarget(g, assignment)
 	for _, h := range w.hosts {
@@ -275,6 +269,20 @@ func (w *World) followGroup(g *groupHistory) {
 			g.hookRanAt = now
 		}
 	}
+}
+
+// mayHaveBeenUnassigned reports whether the leader has taken a group from an ineligible holder, although no node could take over.
+//
+// If that commit has to wait for an election, the holder may have recovered by then. The leader then assigns the group again
+// before the next sample, so any new assignment after such a recovery counts.
+func (w *World) mayHaveBeenUnassigned(g *groupHistory, assignment *state.Assignment) bool {
+	isReassigned := g.reassignedAt.Equal(time.Now())
+	if g.holder == nil || (assignment.Holder != "" && !isReassigned) {
+		return false
+	}
+	eligibleFor := time.Since(w.ineligibleAt(g.holder, g))
+	hasRecovered := eligibleFor > checkInterval
+	return eligibleFor < recoveryTime && (assignment.Holder == "" || hasRecovered)
 }
 
 // followTarget records what delays a move to an assigned holder that does not serve the group. If that node has failed, the

@@ -106,9 +106,9 @@ func (w *World) newestLogIfNoElection(rolledBack *Host) *Host {
 	}
 	for _, h := range w.hosts {
 		status := h.memberStatus()
-		hasLostEntries := !rolledBack.faults.longestLog.IsNewer(status.logEnd)
-		hasLostTerm := status.logEnd.CurrentTerm >= rolledBack.faults.longestLog.CurrentTerm
-		mayBeElected := hasLostEntries && hasLostTerm && w.history.view.Votes(h.Name) && !rolledBack.memberStatus().isOnlyVoter
+		hasAllEntries := !rolledBack.faults.longestLog.IsNewer(status.logEnd)
+		knowsTerm := status.logEnd.CurrentTerm >= rolledBack.faults.longestLog.CurrentTerm
+		mayBeElected := hasAllEntries && knowsTerm && w.history.view.Votes(h.Name) && !rolledBack.memberStatus().isOnlyVoter
 		if status.member == nil || mayBeElected {
 			return nil
 		}

@@ -283,7 +283,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.diskFailedAt, status.diskFailed)
 	mark(&history.startedAt, hasStarted)
 	mark(&history.amnesiaAt, hasStarted && !history.hasSavedGrants)
-	// A start that fails on a full disk breaks the chain of saved grants, as a crash during the start does.
+	// A voter trusts only the grants that the previous start has saved. A start that fails on a full disk saves none.
 	failsToStart := h.process != nil && status.member == nil && h.disk.broken != nil
 	history.hasSavedGrants = (history.hasSavedGrants || status.registered) && !failsToStart
 	// The return of a daemon ends a fault. A clean restart alone costs nothing, but it can prolong a failover that another
