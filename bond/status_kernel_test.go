@@ -171,9 +171,10 @@ func TestKernelDeadUpstream(t *testing.T) {
 		func(s Status) bool { return s.Usable() == 2 && s.Active == "eth0" })
 	checkDiagnosis(t, s, "")
 	peer.must("unplug p0 behind the port", func() error { return onLink("p0", netlink.LinkSetNoMaster) })
-	s = h.awaitStatus("bond0", "eth0 gets no ARP replies", func(s Status) bool {
-		return s.Active == "eth1" && s.Members[0].Link == "down"
-	})
+	// If the monitor has lost both links for a moment, it tries each in turn, and leaves a dead one in the state "fail"
+	// instead of "down" (bond_ab_arp_inspect in the kernel).
+	usesOnlyEth1 := func(s Status) bool { return s.Active == "eth1" && s.Usable() == 1 }
+	s = h.awaitStatus("bond0", "eth0 gets no ARP replies", usesOnlyEth1)
 	if !s.Members[0].Carrier {
 		t.Error("eth0 lost its carrier; want only the upstream network to fail")
 	}
@@ -183,6 +184,14 @@ func TestKernelDeadUpstream(t *testing.T) {
 	if h := s.Health(0); !h.Unfit {
 		t.Errorf("dead upstream: still eligible, %q", h.Reason)
 	}
+
+	h.awaitStatus("bond0", "the monitor has tried eth0 again", func(s Status) bool { return s.Members[0].Link == "fail" })
+	peer.must("plug p1 in again", func() error {
+		bridge, err := indexOf("br0")
+		return errors.Join(err, onLink("p1", func(l netlink.Link) error { return netlink.LinkSetMasterByIndex(l, bridge) }))
+	})
+	s = h.awaitStatus("bond0", "eth1 gets ARP replies again", usesOnlyEth1)
+	checkDiagnosis(t, s, "eth0: has a carrier, but gets no ARP replies from 10.0.0.1")
 }
 
 func TestKernelWatch(t *testing.T) {
