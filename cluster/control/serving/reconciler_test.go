@@ -175,10 +175,11 @@ func TestAdoptedAddresses(t *testing.T) {
 	}
 	s.start()
 
-	clustertest.Diff(t, "idle", false, s.reconciler.isIdle)
 	s.expectStep("with an older state")
+	clustertest.Diff(t, "idle with an older state", false, s.reconciler.isIdle)
 	s.assign("web", "a")
 	s.expectStep("with the same state", "announce 10.0.0.1")
+	clustertest.Diff(t, "idle with the same state", false, s.reconciler.isIdle)
 	s.move("web", "b")
 	s.expectStep("after a move", removeFirst...)
 }
