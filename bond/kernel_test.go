@@ -127,17 +127,21 @@ func address(prefix string) netlink.Addr {
 // addBridge creates a bridge with the named links of the host as ports.
 func (h *host) addBridge(name string, ports ...string) {
 	h.t.Helper()
-	h.must("switch "+name, func() error {
-		if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name}}); err != nil {
-			return err
-		}
-		index, err := indexOf(name)
+	h.must("switch "+name, func() error { return netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name}}) })
+	h.attach(name, ports...)
+	h.up(append(ports, name)...)
+}
+
+// attach makes the named links of the host ports of a bridge.
+func (h *host) attach(bridge string, ports ...string) {
+	h.t.Helper()
+	h.must("attach ports to "+bridge, func() error {
+		index, err := indexOf(bridge)
 		for _, port := range ports {
 			err = errors.Join(err, onLink(port, func(l netlink.Link) error { return netlink.LinkSetMasterByIndex(l, index) }))
 		}
 		return err
 	})
-	h.up(append(ports, name)...)
 }
 
 // observe reads a bond, which must exist.

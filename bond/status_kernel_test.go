@@ -186,10 +186,7 @@ func TestKernelDeadUpstream(t *testing.T) {
 	}
 
 	h.awaitStatus("bond0", "the monitor has tried eth0 again", func(s Status) bool { return s.Members[0].Link == "fail" })
-	peer.must("plug p1 in again", func() error {
-		bridge, err := indexOf("br0")
-		return errors.Join(err, onLink("p1", func(l netlink.Link) error { return netlink.LinkSetMasterByIndex(l, bridge) }))
-	})
+	peer.attach("br0", "p1")
 	s = h.awaitStatus("bond0", "eth1 gets ARP replies again", usesOnlyEth1)
 	checkDiagnosis(t, s, "eth0: has a carrier, but gets no ARP replies from 10.0.0.1")
 }
