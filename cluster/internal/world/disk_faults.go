@@ -94,9 +94,11 @@ func (w *World) isIndispensableAndRolledBack(h *Host) bool {
 	return h.lostData && len(voters) <= 2 && slices.Contains(voters, h.Name)
 }
 
-// newestLogIfNoElection returns the host with the newest log, if rolledBack can vote for no candidate: either no voter has
-// the entries and the term that it once had, or it takes itself for the only voter. A learner may have those, but cannot be
-// elected. It returns nil otherwise, and while some daemon is not running.
+// newestLogIfNoElection returns the host on which to run `vipctl recover` if a rollback keeps the cluster from electing a
+// leader. That is the host with the newest log. The result is nil if an election is possible, or while a daemon is not running.
+//
+// A voter that was rolled back votes only for a candidate that has all the entries and the term that the voter has lost. So
+// no election is possible if only learners have them, or if the voter's old configuration names no other voter.
 func (w *World) newestLogIfNoElection(rolledBack *Host) *Host {
 	w.mu.Lock()
 	defer w.mu.Unlock()

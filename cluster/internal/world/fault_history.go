@@ -203,7 +203,8 @@ func (w *World) sampleView() {
 
 // followVoterChange switches to the quorums of the voters that have just been committed. The caller holds mu.
 func (w *World) followVoterChange(formerVoters []string) {
-	// New voters do not undo a loss of quorum among the old ones, whose effect may still be to come.
+	// A host that could not reach a quorum of the former voters may lose its lease only after the change. The new quorums
+	// would not excuse that, so it is recorded as a lapse first.
 	for _, h := range w.hosts {
 		h.faults.lapsedAt = latest(h.faults.lapsedAt, earliest(time.Now(), w.quorumExcuse(h).until))
 	}
