@@ -49,7 +49,7 @@ func (f *fabric) run(h *lab.Host, words string) string {
 }
 
 // start starts a daemon on a host. It gets real-time priority, because BFD takes a starved daemon for a dead one.
-func (f *fabric) start(h *lab.Host, name, path string, args ...string) {
+func (f *fabric) start(h *lab.Host, name, path string, args ...string) *lab.Process {
 	f.Helper()
 	p, err := h.Start(lab.Spec{Name: name, Path: "chrt", Args: append([]string{"--rr", "1", path}, args...)})
 	f.Must(err)
@@ -59,6 +59,7 @@ func (f *fabric) start(h *lab.Host, name, path string, args ...string) {
 			f.Logf("%s on %s:\n%s", name, h, p.Log(2<<10))
 		}
 	})
+	return p
 }
 
 func (f *fabric) bird(h *lab.Host, config string) {
@@ -77,8 +78,10 @@ func (f *fabric) frr(h *lab.Host, config string) {
 	none := filepath.Join(dir, "none.conf")
 	f.Must(errors.Join(os.WriteFile(file, []byte(config), 0o644), os.WriteFile(none, nil, 0o644)))
 	for _, name := range []string{"zebra", "bfdd", "bgpd"} {
-		f.start(h, name, frrPrograms+name, "--log", "stdout", "-f", none, "-i", filepath.Join(dir, name+".pid"),
+		p := f.start(h, name, frrPrograms+name, "--log", "stdout", "-f", none, "-i", filepath.Join(dir, name+".pid"),
 			"-z", filepath.Join(dir, "zserv"), "--vty_socket", dir, "-P", "0")
+		// FRR has a fixed place for its log buffers, and leaves them there when it is killed.
+		f.Cleanup(func() { os.RemoveAll(fmt.Sprintf("/var/tmp/frr/%s.%d", name, p.Pid)) })
 		f.Await(name+" listens", func(context.Context) error {
 			_, err := os.Stat(filepath.Join(dir, name+".vty"))
 			return err
