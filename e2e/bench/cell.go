@@ -56,6 +56,14 @@ func (c cell) medianAndWorst() string {
 	})
 }
 
+// medianAndRange formats the median downtime and, in parentheses, the best and the worst.
+func (c cell) medianAndRange() string {
+	return c.describeDowntime(func(recovered cell) string {
+		return fmt.Sprintf("%s (%s to %s)", formatDuration(recovered.medianDowntime()),
+			formatDuration(recovered.bestDowntime()), formatDuration(recovered.worstDowntime()))
+	})
+}
+
 // describeDowntime formats the trials in which the VIP came back, and counts the others. Their downtime tells only how long
 // they were observed.
 func (c cell) describeDowntime(format func(recovered cell) string) string {
@@ -104,7 +112,7 @@ func (c cell) where(matches func(trial) bool) cell {
 	return slices.DeleteFunc(slices.Clone(c), func(t trial) bool { return !matches(t) })
 }
 
-// medianDowntime returns 0 for an empty cell, as do worstDowntime and longestTwoHolders.
+// medianDowntime returns 0 for an empty cell, as do bestDowntime, worstDowntime and longestTwoHolders.
 func (c cell) medianDowntime() time.Duration {
 	return c.medianOf(func(t trial) time.Duration { return t.Downtime })
 }
@@ -119,6 +127,14 @@ func (c cell) medianOf(measure func(trial) time.Duration) time.Duration {
 	}
 	slices.Sort(values)
 	return (values[(len(c)-1)/2] + values[len(c)/2]) / 2
+}
+
+func (c cell) bestDowntime() time.Duration {
+	best := c.worstDowntime()
+	for _, t := range c {
+		best = min(best, t.Downtime)
+	}
+	return best
 }
 
 func (c cell) worstDowntime() (worst time.Duration) {

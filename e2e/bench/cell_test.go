@@ -34,6 +34,10 @@ func TestMedianLeavesOutRunsThatStayedDown(t *testing.T) {
 	if got, want := (cell{{Downtime: time.Second}, down, down}).medianAndWorst(), "1.0 s (1.0 s), **down** (2/3)"; got != want {
 		t.Errorf("median and worst = %q, want %q", got, want)
 	}
+	mixed := cell{{Downtime: 2 * time.Second}, {Downtime: time.Second}, down}
+	if got, want := mixed.medianAndRange(), "1.5 s (1.0 s to 2.0 s), **down** (1/3)"; got != want {
+		t.Errorf("median and range = %q, want %q", got, want)
+	}
 	if got, want := (cell{down}).median(), "**down**"; got != want {
 		t.Errorf("median = %q, want %q", got, want)
 	}

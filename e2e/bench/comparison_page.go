@@ -44,9 +44,9 @@ func (v comparisonView) ByTolerance() table {
 	slices.SortStableFunc(settings, func(a, b setting) int {
 		return cmp.Compare(v.Results.LongestPause[a.id], v.Results.LongestPause[b.id])
 	})
-	t := table{{"", "Longest pause without a failover", "Downtime after a cut"}}
+	t := table{{"", "Longest pause without a failover", "Downtime after a cut: median (best to worst run)"}}
 	for _, s := range settings {
-		t = append(t, []string{s.id, v.Pause(s.id), v.Results.cell(s.id, cableCut.id).median()})
+		t = append(t, []string{s.id, v.Pause(s.id), v.Results.cell(s.id, cableCut.id).medianAndRange()})
 	}
 	return t
 }

@@ -25,11 +25,13 @@ type keepalived struct {
 	checked bool
 }
 
-// keepalivedTuning enables intervals below a second, and protects the VRRP process from a busy host. The last
-// option makes the surviving master send gratuitous ARP after there have been two.
+// keepalivedTuning enables intervals below a second, and protects the VRRP process from a busy host. Without the higher
+// limit, the kernel would kill that process after 10 ms of uninterrupted work. The last option makes the surviving master
+// send gratuitous ARP after there have been two.
 const keepalivedTuning = `global_defs {
   vrrp_version 3
   vrrp_rt_priority 10
+  vrrp_rlimit_rttime 10000000
   vrrp_no_swap
   vrrp_higher_prio_send_advert true
 }
@@ -45,6 +47,13 @@ const keepalivedCheck = `vrrp_script echo {
   script /usr/bin/check-echo
   user root
   interval 1
+}
+`
+
+// keepalivedBFDTuning protects the BFD process from a busy host.
+const keepalivedBFDTuning = `global_defs {
+  bfd_rt_priority 10
+  bfd_no_swap
 }
 `
 
@@ -80,7 +89,7 @@ func (k keepalived) files(host int) map[string]string {
 		advert = k.advert
 	}
 	if k.bfd {
-		config += fmt.Sprintf(keepalivedBFD, "gateway", clientAddress)
+		config = keepalivedBFDTuning + config + fmt.Sprintf(keepalivedBFD, "gateway", clientAddress)
 		tracked += track("bfd", "gateway")
 	}
 	if k.checked {
@@ -110,7 +119,7 @@ func (k keepalived) bootstrap(_ context.Context, c *cluster) error {
 	if !k.bfd {
 		return nil
 	}
-	var config string
+	config := keepalivedBFDTuning
 	for _, m := range c.machines {
 		config += fmt.Sprintf(keepalivedBFD, m.Name, hostAddress(m.number))
 	}

@@ -47,6 +47,9 @@ func (c *cluster) failOverAll(ctx context.Context, addresses int) (trial, error)
 	if err := errors.Join(c.product.ready(ctx, c, holder), c.checkHoldsAll(ctx, holder, addresses)); err != nil {
 		return trial{}, fmt.Errorf("the idle cluster did not stay healthy: %w", err)
 	}
+	if err := sleep(ctx, c.randomPhase()); err != nil {
+		return trial{}, err
+	}
 	capture, err := captureARP(c.lab.Client)
 	if err != nil {
 		return trial{}, err

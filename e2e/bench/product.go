@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"time"
 )
@@ -56,6 +58,8 @@ type setting struct {
 	window time.Duration
 	// listingInterval is how long the product may take to note a connection that it will reset after a failover.
 	listingInterval time.Duration
+	// cycle is a common multiple of the intervals at which the product sends heartbeats and runs checks. 0 means defaultCycle.
+	cycle time.Duration
 	// labs is the number of clusters that share the trials of a slow product in a quick run. 0 means one.
 	labs int
 	// hosts is the cluster size. 0 means three.
@@ -65,6 +69,12 @@ type setting struct {
 	// isUntuned leaves the setting out where failover times are compared, because it shows something other than speed.
 	isUntuned bool
 }
+
+// defaultCycle is a multiple of intervals such as 400 ms, 500 ms and 1 s.
+const defaultCycle = 2 * time.Second
+
+// randomPhase returns a delay after which a fault is equally likely to hit any point between two heartbeats or checks.
+func (s setting) randomPhase() time.Duration { return rand.N(cmp.Or(s.cycle, defaultCycle)) }
 
 // withServiceCheck returns the setting with a health check, if its product has such a thing.
 func (s setting) withServiceCheck() setting {
@@ -85,15 +95,18 @@ func comparedSettings(bin string) []setting {
 		{id: "keepalived", product: keepalived{}, window: 6 * time.Second},
 		{id: "ucarp", product: ucarp{}, window: 6 * time.Second},
 		{id: "frr", product: frr{}, window: 10 * time.Second},
-		{id: "pacemaker", product: pacemaker{}, window: 24 * time.Second, listingInterval: 10 * time.Second, labs: 2},
-		{id: "ctdb", product: ctdb{}, window: 45 * time.Second, labs: 3},
+		{
+			id: "pacemaker", product: pacemaker{}, labs: 2,
+			window: 24 * time.Second, listingInterval: 10 * time.Second, cycle: 10 * time.Second,
+		},
+		{id: "ctdb", product: ctdb{}, window: 45 * time.Second, cycle: 15 * time.Second, labs: 3},
 
 		{id: "vipd:fast", product: vipd{bin: bin, profile: "fast"}, window: 2 * time.Second, listingInterval: time.Second},
 		{id: "keepalived:100ms", product: keepalived{advert: 100 * time.Millisecond}, window: 2 * time.Second},
 		{id: "ucarp:tuned", product: ucarp{tuned: true}, window: 6 * time.Second},
 		{id: "frr:100ms", product: frr{advert: 100 * time.Millisecond}, window: 8 * time.Second},
 		{id: "pacemaker:tuned", product: pacemaker{tuned: true}, window: 12 * time.Second, listingInterval: time.Second},
-		{id: "ctdb:tuned", product: ctdb{tuned: true}, window: 21 * time.Second, labs: 2},
+		{id: "ctdb:tuned", product: ctdb{tuned: true}, window: 21 * time.Second, cycle: 15 * time.Second, labs: 2},
 
 		{
 			id: "vipd:wan", product: vipd{bin: bin, profile: "wan"}, isSpecial: true,

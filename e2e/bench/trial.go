@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"time"
@@ -124,8 +123,7 @@ func (c *cluster) runTrial(ctx context.Context, f fault) (trial, error) {
 
 // injectAndObserve returns the time at which the fault began.
 func (c *cluster) injectAndObserve(ctx context.Context, p *probe.Probe, f fault, holder *machine) (time.Time, error) {
-	// The random delay keeps the fault out of step with the product's timers.
-	if err := sleep(ctx, holderLookback+rand.N(min(c.window/3, 5*time.Second))); err != nil {
+	if err := sleep(ctx, holderLookback+c.randomPhase()); err != nil {
 		return time.Time{}, err
 	}
 	if holders := c.holders(p); len(holders) == 1 && f.prepare == nil {
@@ -193,9 +191,9 @@ func evaluate(report probe.Report) trial {
 		if period.At.After(counted) {
 			counted = period.At
 		}
-		if period.Until.After(counted) {
-			t.TwoHolders += period.Until.Sub(counted)
-			counted = period.Until
+		if period.BothUntil.After(counted) {
+			t.TwoHolders += period.BothUntil.Sub(counted)
+			counted = period.BothUntil
 		}
 	}
 	t.EndedSplit = t.TwoHolders > holderLookback && report.End.Sub(counted) < holderLookback

@@ -54,6 +54,7 @@ func TestEvaluate(t *testing.T) {
 		{"no failover", timeline{0: {{0, 1000}}}, "**down**"},
 		{"never served", timeline{}, "**down**"},
 		{"overlap", timeline{0: {{0, 3000}}, 1: {{1000, 5000}}}, "0, **two holders** for 2.0 s"},
+		{"brief overlap", timeline{0: {{0, 1040}}, 1: {{1000, 5000}}}, "0, **two holders** for 40 ms"},
 		{
 			"three holders count once",
 			timeline{0: {{0, 3000}}, 1: {{1000, 5000}}, 2: {{1000, 3000}}},

@@ -109,7 +109,10 @@ func TestSplitBrains(t *testing.T) {
 
 func TestSplitBrainFields(t *testing.T) {
 	r := Analyze(recording(200, ans(Echo, y, 0, 1), ans(Echo, x, 2, 3), ans(Echo, y, 4, 5), ans(Echo, x, 6, 7)))
-	want := []SplitBrain{{Addr: vip4, At: time.Unix(0, at(1)), Until: time.Unix(0, at(7)), Hosts: [2]string{"x", "y"}, Proofs: 2}}
+	want := []SplitBrain{{
+		Addr: vip4, Hosts: [2]string{"x", "y"}, Proofs: 2,
+		At: time.Unix(0, at(1)), BothUntil: time.Unix(0, at(5)), Until: time.Unix(0, at(7)),
+	}}
 	if d := cmp.Diff(want, r.SplitBrains(), cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); d != "" {
 		t.Errorf("split brains (-want +got):\n%s", d)
 	}

@@ -97,6 +97,9 @@ type SplitBrain struct {
 	Addr  netip.Addr `json:"addr"`
 	At    time.Time  `json:"at"`
 	Until time.Time  `json:"until"`
+	// BothUntil is when the first of the two hosts to stop sent its last reply. Until can be a whole window later, because
+	// the other host's replies keep enclosing that one.
+	BothUntil time.Time `json:"both_until"`
 	// Hosts are the names of the two hosts.
 	Hosts [2]string `json:"hosts"`
 	// Proofs counts the pairs of replies from one host that enclose a reply from the other.

@@ -102,14 +102,19 @@ func (rec *Recording) join(found []SplitBrain, p proof) []SplitBrain {
 	if hosts[0] > hosts[1] {
 		hosts[0], hosts[1] = hosts[1], hosts[0]
 	}
-	from, until := time.Unix(0, p.before.Received), time.Unix(0, p.after.Received)
+	from := time.Unix(0, p.before.Received)
+	bothUntil := time.Unix(0, p.between.Received)
+	until := time.Unix(0, p.after.Received)
 	for i := len(found) - 1; i >= 0; i-- {
 		d := &found[i]
 		if d.Hosts == hosts && !from.After(d.Until.Add(rec.Window)) {
 			d.Until = until
+			if bothUntil.After(d.BothUntil) {
+				d.BothUntil = bothUntil
+			}
 			d.Proofs++
 			return found
 		}
 	}
-	return append(found, SplitBrain{At: from, Until: until, Hosts: hosts, Proofs: 1})
+	return append(found, SplitBrain{At: from, Until: until, BothUntil: bothUntil, Hosts: hosts, Proofs: 1})
 }
