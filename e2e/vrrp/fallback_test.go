@@ -2,6 +2,7 @@ package vrrp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"testing"
@@ -243,6 +244,64 @@ func TestPreferredHostOfAPairReturns(t *testing.T) {
 	if outage := w.longestOutage(at); outage > 2*f.section.AdvertInt {
 		t.Errorf("downtime = %v; the router has waited for a master", outage)
 	}
+}
+
+// The preferred host keeps serving by VRRP while it is cut off, and its clients move to another host. After the repair, the group
+// can move back before the two masters exchange an advert. The preferred host has no address to add then, but must announce it.
+func TestReconnectedHostAnnounces(t *testing.T) {
+	t.Parallel()
+	f := fallbackFlavour
+	s := formCluster(t, 3)
+	preferred, other := s.Nodes[1], s.Nodes[0] // The leader stays connected, so that the group moves back at once.
+	g := fallbackGroup(f)
+	g.Priorities = map[string]int{preferred.Name: 150, other.Name: 120}
+	g.Damping = new(time.Duration)
+	s.apply(g)
+	s.Must(s.AwaitHolder(s.Wait(), "web", preferred))
+	w := s.watch(f.addr())
+	w.awaitServed(preferred.Host.Name)
+	w.healOverlap = waitTimeout // Without adverts, only the lease ends the split brain.
+
+	s.Must(preferred.Host.Port.Cut())
+	s.awaitFallback(preferred, "MASTER")
+	s.Must(s.AwaitHolder(s.Wait(), "web", other))
+	w.awaitServed(other.Host.Name)
+	const dropAdverts = "add table inet site; add chain inet site in { type filter hook input priority 0; }; " +
+		"add rule inet site in ip protocol 112 drop"
+	for _, n := range s.Nodes {
+		s.Must(n.Host.Command(s.Wait(), "nft", dropAdverts).Run())
+	}
+	at := time.Now()
+	s.Must(preferred.Host.Port.Repair())
+	s.Must(s.AwaitHolder(s.Wait(), "web", preferred))
+
+	var delay time.Duration
+	s.Await("the preferred host announces the address", func(context.Context) (err error) {
+		delay, err = w.announcementDelay(at, other, preferred)
+		return err
+	})
+	t.Logf("the announcement followed the other host's last reply after %v", delay)
+	if limit := 200 * time.Millisecond; delay > limit { // The periodic announcement can take 5 s.
+		t.Errorf("clients were sent to the former holder for %v, want at most %v", delay, limit)
+	}
+}
+
+// announcementDelay returns the time from the last reply of one node until the next announcement of another. It considers only
+// what happened after since, and returns an error if there is no such announcement yet.
+func (w *watch) announcementDelay(since time.Time, from, to *harness.Node) (time.Duration, error) {
+	rec := w.probe.Since(since)
+	lastReply := since.UnixNano()
+	for _, e := range rec.Events {
+		if !e.Announcement && rec.Hosts[e.Host].Name == from.Host.Name {
+			lastReply = max(lastReply, e.Received)
+		}
+	}
+	for _, e := range rec.Events {
+		if e.Announcement && rec.Hosts[e.Host].Name == to.Host.Name && e.Received > lastReply {
+			return time.Duration(e.Received - lastReply), nil
+		}
+	}
+	return 0, errors.New("no announcement")
 }
 
 // Each host of a pair is preferred for one group. After a partition heals, each keeps the group that VRRP gave it, and

@@ -186,8 +186,8 @@ func (m *Manager) HostChanged() {
 	clear(m.failures)
 }
 
-// TakeAnnouncements returns the groups whose addresses must be announced again because another router was MASTER at
-// the same time. Each request is returned once.
+// TakeAnnouncements returns the groups whose addresses must be announced again because another router was, or may have
+// been, MASTER at the same time. Each request is returned once.
 func (m *Manager) TakeAnnouncements() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

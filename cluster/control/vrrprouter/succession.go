@@ -38,6 +38,8 @@ func (m *Manager) ensureRouter(view *state.State, h state.Holding, priorityOf pr
 		old.fallsBack = g.FallsBack()
 		if old.withoutLease && m.fallback == nil {
 			m.step(old, m.startWithLease(g.Name, masterDown))
+			// Another node may have served the group meanwhile, and stopped before this router received its advert.
+			old.needsAnnouncement = true
 		}
 		old.withoutLease = m.fallback != nil
 		return old, nil
