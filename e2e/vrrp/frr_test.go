@@ -72,6 +72,8 @@ func (r *frr) run(name, config string) *lab.Process {
 		"--log", "stdout", "-f", file + ".conf", "-i", file + ".pid", "-z", filepath.Join(r.dir,
 			"zserv"), "--vty_socket", r.dir, "-P", "0"}})
 	r.Must(err)
+	// FRR has a fixed place for its log buffers, and leaves them there when it is killed.
+	r.Cleanup(func() { os.RemoveAll(fmt.Sprintf("/var/tmp/frr/%s.%d", name, p.Pid)) })
 	return p
 }
 
