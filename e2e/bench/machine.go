@@ -39,6 +39,8 @@ type machine struct {
 
 // bootScript runs as PID 1 in the host's directory. Its arguments are the host name and the programs that have private
 // copies. At the end it only reaps orphans, which ignoring SIGCHLD achieves.
+//
+// The lab's directory may be below /var. By its absolute path, mount would find only the machine's private view of it.
 const bootScript = `
 for dir in etc var usr; do
 	mkdir -p disk/$dir work/$dir
@@ -48,8 +50,8 @@ mount -t proc proc /proc
 mount -t tmpfs run /run
 mount -t tmpfs shm /dev/shm
 mkdir /run/lock /run/power-off /run/common-storage
-mount --bind ../common-storage /run/common-storage
-mount --bind ../power-off /run/power-off
+mount --no-canonicalize --bind ../common-storage /run/common-storage
+mount --no-canonicalize --bind ../power-off /run/power-off
 echo "$1" >/proc/sys/kernel/hostname
 shift
 for program; do mount --bind "programs/${program##*/}" "$program"; done

@@ -89,6 +89,10 @@ monitor) [ -e /run/echo ] || exit 7; exec /usr/bin/check-echo ;;
 esac
 `
 
+// repairPortblock makes the machine's copy of the agent recognize its own rule. iptables 1.8.9 lists the protocol by number,
+// but resource-agents 4.12 looks for the name. With that pair, which Debian 12 has, a port stays blocked when the VIP returns.
+const repairPortblock = `sed -i 's/"^DROP${w}${1}/"^DROP${w}[tcp6]*/' /usr/lib/ocf/resource.d/heartbeat/portblock`
+
 // fenceAgent operates the lab's power switch; see [cluster.servePowerSwitch].
 const fenceAgent = `#!/bin/sh
 while IFS== read -r key value; do
@@ -146,6 +150,9 @@ func (p pacemaker) withServiceCheck() product {
 }
 
 func (pacemaker) start(ctx context.Context, m *machine) error {
+	if err := m.run(ctx, repairPortblock); err != nil {
+		return err
+	}
 	return m.spawn(ctx, "sh", "-c", "mkdir -p /run/resource-agents; corosync -f & pacemakerd && kill $!")
 }
 
