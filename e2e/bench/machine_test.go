@@ -12,11 +12,8 @@ import (
 // `make compare` keeps its labs in /var/tmp, which a machine's own disk hides. The power switch and the shared storage must
 // work there, or Pacemaker could neither fence a host nor reset connections.
 func TestMachineSharesDirectories(t *testing.T) {
-	lab.Require(t)
 	t.Setenv("TMPDIR", "/var/tmp")
-	l, err := lab.Create(t.Context(), lab.Options{Hosts: 1, Dir: t.TempDir()})
-	need.OK(t, err)
-	t.Cleanup(func() { need.OK(t, l.Close()) })
+	l := lab.New(t, lab.Options{Hosts: 1, Dir: t.TempDir()})
 	shared := []string{"power-off", "common-storage"}
 	for _, dir := range shared {
 		need.OK(t, os.Mkdir(filepath.Join(l.Dir, dir), 0o755))

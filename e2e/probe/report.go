@@ -97,8 +97,8 @@ type SplitBrain struct {
 	Addr  netip.Addr `json:"addr"`
 	At    time.Time  `json:"at"`
 	Until time.Time  `json:"until"`
-	// BothUntil is when the first of the two hosts to stop sent its last reply. Until can be a whole window later, because
-	// the other host's replies keep enclosing that one.
+	// BothUntil is the end of the overlap itself: the last reply of the host that stopped first. Until can be up to
+	// [Options.Window] later, because the other host's next replies still count as proofs.
 	BothUntil time.Time `json:"both_until"`
 	// Hosts are the names of the two hosts.
 	Hosts [2]string `json:"hosts"`

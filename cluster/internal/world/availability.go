@@ -271,7 +271,8 @@ func (w *World) followGroup(g *groupHistory) {
 	}
 }
 
-// mayHaveBeenUnassigned reports whether the leader has taken a group from an ineligible holder, although no node could take over.
+// mayHaveBeenUnassigned reports whether the leader may have left a group without a holder. That happens if the holder is
+// ineligible and no other node can take over.
 //
 // If that commit has to wait for an election, the holder may have recovered by then. The leader then assigns the group again
 // before the next sample, so any new assignment after such a recovery counts.
