@@ -40,7 +40,8 @@ type machine struct {
 // bootScript runs as PID 1 in the host's directory. Its arguments are the host name and the programs that have private
 // copies. At the end it only reaps orphans, which ignoring SIGCHLD achieves.
 //
-// The lab's directory may be below /var. By its absolute path, mount would find only the machine's private view of it.
+// The lab's directory may be below /var, which the script covers with the machine's own disk. --no-canonicalize keeps the
+// paths of the shared directories relative, because their absolute paths would lead to that disk.
 const bootScript = `
 for dir in etc var usr; do
 	mkdir -p disk/$dir work/$dir
