@@ -84,7 +84,7 @@ func comparisonChart(r *results) string {
 		plotLeft, plotBottom, plotRight, plotTop)
 	s.text((plotLeft+plotRight)/2, plotBottom+44, "middle", "#000", "Longest pause without a failover (more is better)")
 	s.add(`<text transform="translate(24 %.0f) rotate(-90)" text-anchor="middle">%s</text>`,
-		(plotTop+plotBottom)/2, "Downtime after a cable cut (less is better)")
+		(plotTop+plotBottom)/2, "Downtime after a silent cut (less is better)")
 	s.text(plotLeft, plotBottom+74, "start", "#555", "When the holder is partitioned: ● one holder, ○ two holders")
 	s.text(plotRight, plotBottom+74, "end", "#555", "Dashed: downtime equals tolerated pause")
 

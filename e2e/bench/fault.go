@@ -63,7 +63,6 @@ var (
 		{id: "split", title: "All traffic between the hosts is blocked", inject: partitionAll},
 		{id: "kill-flush", title: "The daemon is killed, then the firewall is flushed", inject: killAndFlush},
 		{id: "deaf", title: "The holder receives nothing from the other hosts", inject: blockInbound},
-		{id: "firewall", title: "All hosts reload their firewall", inject: flushFirewalls, transient: true},
 	}
 	holderFailures = []fault{
 		cableCut,
@@ -82,6 +81,7 @@ var (
 		{id: "pause", title: "The holder is paused for 0.5 s", inject: pauseFor(shortPause), transient: true},
 		{id: "memory", title: "Memory pressure on the holder for 5 s", inject: reclaimMemory, transient: true},
 		{id: "loss", title: "20 % packet loss between the hosts for 5 s", inject: losePackets, transient: true},
+		{id: "firewall", title: "All hosts reload their firewall", inject: flushFirewalls, transient: true},
 	}
 	maintenance = []fault{
 		cleanStop,
