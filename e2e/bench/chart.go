@@ -88,22 +88,33 @@ func comparisonChart(r *results) string {
 	s.text(plotLeft, plotBottom+74, "start", "#555", "When the holder is partitioned: ● one holder, ○ two holders")
 	s.text(plotRight, plotBottom+74, "end", "#555", "Dashed: downtime equals tolerated pause")
 
-	// The area below the diagonal is always empty, so the labels go there, each below the previous one.
+	// The area below the diagonal is always empty, so the labels go there, each below the previous one. A line to a point far
+	// from the diagonal would cross the others, so such a point has its label right below.
+	const farFromDiagonal = 110
 	labelY := 0.0
 	for _, p := range comparisonPoints(r) {
 		color := colorOf(p.setting)
-		fill := color
-		if p.splitBrain {
-			fill = "#fff"
+		if diagonalX(p.y)-p.x > farFromDiagonal {
+			s.text(p.x, p.y+22, "middle", color, p.setting)
+		} else {
+			labelY = max(p.y+4, labelY+17)
+			labelX := max(diagonalX(labelY), p.x) + 40
+			s.line(p.x, p.y, labelX-4, labelY-4, "#c4c9d0")
+			s.text(labelX, labelY, "start", color, p.setting)
 		}
-		labelY = max(p.y+4, labelY+17)
-		diagonalX := plotLeft + (plotBottom-labelY)*(plotRight-plotLeft)/(plotBottom-plotTop)
-		labelX := max(diagonalX, p.x) + 30
-		s.line(p.x, p.y, labelX-4, labelY-4, "#c4c9d0")
-		s.add(`<circle cx="%.0f" cy="%.0f" r="5" fill="%s" stroke="%s" stroke-width="2"/>`, p.x, p.y, fill, color)
-		s.text(labelX, labelY, "start", color, p.setting)
+		// A ring is larger than a dot, so that both are visible when they coincide.
+		if p.splitBrain {
+			s.add(`<circle cx="%.0f" cy="%.0f" r="7" fill="none" stroke="%s" stroke-width="1.5"/>`, p.x, p.y, color)
+		} else {
+			s.add(`<circle cx="%.0f" cy="%.0f" r="4" fill="%s"/>`, p.x, p.y, color)
+		}
 	}
 	return s.finish()
+}
+
+// diagonalX returns where the diagonal of the plot area is at the height y.
+func diagonalX(y float64) float64 {
+	return plotLeft + (plotBottom-y)*(plotRight-plotLeft)/(plotBottom-plotTop)
 }
 
 // comparisonPoints returns the measured settings from top to bottom.
