@@ -489,7 +489,7 @@ func (w *World) replacementFor(g *groupHistory, byPriority bool) *Host {
 		paused.after(latest(w.history.pausedAt, holder.faults.pausedAt), placementTime),
 		firewallReload.after(holder.faults.reloadingAt, w.margin()),
 	)
-	if postponed.applies() {
+	if postponed.applies() || w.isMovingAcrossCutLink(g) {
 		return nil
 	}
 	detectedAt := holder.faults.downAt.Add(checkFailoverTime)
@@ -508,6 +508,17 @@ func (w *World) replacementFor(g *groupHistory, byPriority bool) *Host {
 		}
 	}
 	return nil
+}
+
+// isMovingAcrossCutLink reports whether a group has just been assigned to a host whose link to the holder is cut. No quorum
+// can tell the holder of that host's claim, so the holder keeps the group until its first renewal after one lease.
+func (w *World) isMovingAcrossCutLink(g *groupHistory) bool {
+	if time.Since(g.reassignedAt) > w.failoverTime()+w.history.view.Profile.Renew {
+		return false
+	}
+	return slices.ContainsFunc(w.Hosts(g.holder), func(h *Host) bool {
+		return g.hosts[h].isAssigned && !w.cutAt(g.holder, []*Host{h}).Before(g.reassignedAt)
+	})
 }
 
 // yieldsWithoutLeader reports whether a holder whose service is down must give its group to h without a commit. That

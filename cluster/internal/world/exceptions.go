@@ -86,6 +86,8 @@ func (w *World) excuseFor(g *groupHistory) excuse {
 	for _, h := range w.hosts {
 		first = shortest(first, w.hostExcuse(h, g))
 		blocked = longest(blocked, w.restartHoldExcuse(h, g))
+		// A lease bridges a short change of the voters, but a handover waits for the first renewal after the commit.
+		blocked = longest(blocked, membershipChange.after(h.faults.changingAt, w.history.view.Profile.Renew))
 		if g.hosts[h].isAssigned || g.hosts[h].nextHolderAt.Equal(time.Now()) {
 			blocked = longest(blocked, w.waitingQuorumExcuse(h))
 		}

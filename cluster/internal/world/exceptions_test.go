@@ -362,6 +362,17 @@ func TestBlockedBystanderDoesNotExcuseAMove(t *testing.T) {
 	})
 }
 
+// A cut link excuses only a move that has begun.
+func TestCutLinkDoesNotExcuseAMissingMove(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		holder := useRareCheck(w, -20)
+		w.CutPath(holder, w.Hosts(holder, w.Host("c"))[0])
+		w.Sleep(recoveryTime)
+		holder.SetService(false)
+		w.expectReport("after its service has failed", checkFailoverTime+2*handoverTime)
+	})
+}
+
 // A voter that hangs during another node's restart-hold prolongs the hold by that time, and no more.
 func TestFrozenVoterProlongsRestartHoldOnce(t *testing.T) {
 	const hold, frozenFor = 5 * time.Second, 2 * time.Second

@@ -73,6 +73,7 @@ type hostHistory struct {
 
 	outdatedSince time.Time // since when the node has not known the current voters; zero while it does
 	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
+	changingAt    time.Time // that had lasted for less, and the node was a voter
 
 	couldReceiveAt time.Time // BlockUDP was not in effect
 
@@ -468,6 +469,8 @@ func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 			h.world.allowFailover()
 		}
 		history.outdatedAt = now
+	case view.Votes(h.Name):
+		history.changingAt = now
 	}
 }
 

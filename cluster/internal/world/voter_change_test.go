@@ -242,3 +242,21 @@ func TestVoterThatMissedPromotionsHelpsToElectALeader(t *testing.T) {
 		w.Within(recoveryTime+2*failover, "g1 is served again", func() bool { return w.Holder("g1") != nil })
 	})
 }
+
+// A lease bridges a change of the voters, but a new grant has to wait until slow disks have committed that change.
+func TestHandoverDuringAVoterChange(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		learner, leader := w.learner(), w.Leader()
+		holder := w.Hosts(leader, learner)[0]
+		w.Move("g1", holder)
+		w.Sleep(placementTime)
+		holder.SlowDisk(150 * time.Millisecond)
+		learner.SlowDisk(150 * time.Millisecond)
+		raft := w.Hosts(leader, learner, holder)[0].Node().RunningMember().Raft
+		before := raft.NewestConfig()
+		w.promote(learner)
+		w.Within(placementTime, "two voters have the change", func() bool { return raft.NewestConfig() != before })
+		holder.Stop()
+		w.HeldWithin(failover)
+	})
+}

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -106,4 +107,23 @@ func TestPlannedMoveAcrossACutLink(t *testing.T) {
 		w.awaitHolder("g1", standby, handoverTime)
 		w.stays("g1", standby, 10*time.Second)
 	})
+}
+
+// For the same reason, a group leaves a holder whose check has failed one lease later than it otherwise would.
+func TestFailedCheckAcrossACutLink(t *testing.T) {
+	for _, weight := range []int{0, -20} {
+		t.Run(fmt.Sprint("weight ", weight), func(t *testing.T) {
+			Play(t, pairWithWitness, func(w *World) {
+				holder, standby := useServiceCheck(w, func(g *state.Group) {
+					g.Checks[0].Weight = weight
+					g.Preempt = weight != 0
+				})
+				w.CutPath(holder, standby)
+				w.Sleep(recoveryTime + 600*time.Millisecond) // until just after a run of the check
+				holder.SetService(false)
+				w.awaitHolder("g1", standby, ServiceCheck().Interval+failover+state.LAN.Renew)
+				w.stays("g1", standby, 10*time.Second)
+			})
+		})
+	}
 }
