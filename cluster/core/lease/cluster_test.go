@@ -46,7 +46,10 @@ type datagram struct {
 type testReplica struct {
 	*clustertest.Replica
 	uncommittedConfig uint64 // the index of a voter configuration that is in the log but not committed
+	isReplaying       bool   // the log has entries that the view does not include yet
 }
+
+func (r *testReplica) CaughtUp() bool { return !r.isReplaying && r.Replica.CaughtUp() }
 
 func (r *testReplica) NewestConfig() uint64 {
 	return max(r.uncommittedConfig, r.Replica.NewestConfig())

@@ -204,7 +204,7 @@ func NewManager(o Options) *Manager {
 	m.losses = newLossTracker(o, now, found)
 
 	id := promise.LeaseID(rand.Uint64() | 1) // never 0, which means "none"
-	timing := timingOf(o.Replica.View())
+	timing := initialTiming(o.Replica.View())
 	if o.Adopted != nil {
 		id = o.Adopted.Client.LeaseID
 		m.client = promise.ResumeClient(timing, o.Adopted.Client)
@@ -217,8 +217,17 @@ func NewManager(o Options) *Manager {
 	return m
 }
 
-func timingOf(view *state.State) promise.Timing {
-	return promise.Timing{Renew: view.Profile.Renew, Lease: view.Profile.Lease, Margin: view.Profile.Margin}
+// initialTiming returns the timing of a new process until it has replayed its log. The profile in its first view may have
+// been replaced since, and the leader waits only for the current lease or the default one before it changes the voters again.
+func initialTiming(view *state.State) promise.Timing {
+	if view.Profile.Lease > state.LAN.Lease {
+		return timingOf(state.LAN)
+	}
+	return timingOf(view.Profile)
+}
+
+func timingOf(profile state.Profile) promise.Timing {
+	return promise.Timing{Renew: profile.Renew, Lease: profile.Lease, Margin: profile.Margin}
 }
 
 // Run renews and grants leases until ctx ends. It then shuts the fence, unless the fence is kept for a restart.
@@ -434,7 +443,7 @@ func (m *Manager) applyView() {
 	}
 	if m.caughtUp {
 		m.updateTiming()
-		m.stepVoter(promise.TimingChanged{Timing: timingOf(view)})
+		m.stepVoter(promise.TimingChanged{Timing: timingOf(view.Profile)})
 	}
 
 	voters := promise.VotersCommitted{Index: view.Voters.Index, Names: view.Voters.Names}
@@ -665,7 +674,7 @@ func (m *Manager) startVoter(view *state.State) {
 		return
 	}
 	maxLease := max(m.options.Disk.MaxLease(), view.MaxLeaseInUse())
-	m.voter = promise.NewVoter(m.options.Self.Node, m.amnesiaAt, rand.Uint64()>>1, timingOf(view), maxLease)
+	m.voter = promise.NewVoter(m.options.Self.Node, m.amnesiaAt, rand.Uint64()>>1, timingOf(view.Profile), maxLease)
 }
 
 // publishStartupWait updates the status when the voter begins or ends its startup wait.
@@ -858,7 +867,7 @@ func (m *Manager) WasSuspended() bool { return m.suspensions.Since() != 0 }
 // updateTiming gives the client the profile's timing, with a longer lease during a restart-hold.
 func (m *Manager) updateTiming() {
 	view := m.options.Replica.View()
-	timing := timingOf(view)
+	timing := timingOf(view.Profile)
 	entry := view.Nodes[m.options.Self.Node]
 	left := m.ExtendedUntil().Sub(m.now)
 	if entry != nil && left > timing.Lease && left <= entry.ExtendedLease {
@@ -954,7 +963,7 @@ func (m *Manager) MaxDowntime(node string) time.Duration {
 	defer m.mu.Unlock()
 	downtime := max(0, m.options.Clock.Now().Sub(max(m.startedAt, m.renewals[node].at)))
 	if !view.Votes(m.options.Self.Node) { // a learner receives no renewals
-		return min(downtime, timingOf(view).PromiseDuration(view.MaxLeaseInUse()))
+		return min(downtime, timingOf(view.Profile).PromiseDuration(view.MaxLeaseInUse()))
 	}
 	return downtime
 }

@@ -435,6 +435,28 @@ func TestVotersGrantNoLongerLeaseThanTheLogPermits(t *testing.T) {
 	c.expect("one ordinary lease after a has failed", failover, "b: 1 2")
 }
 
+// The view of a new process may have a profile that the log has replaced since. The leader would not wait for its lease
+// between two changes of the voters.
+func TestLeaseIsShortUntilTheLogIsReplayed(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.commit(state.Command{SetProfile: new(state.WAN)})
+	a := c.node("a")
+	c.replica.isReplaying = true
+	a.restart()
+	c.expect("after the restart", lease, "a: 1 2")
+	c.run(state.WAN.Lease)
+	if left := a.LongestGrant(); left > state.LAN.Lease {
+		t.Errorf("during the replay, a has a lease of %v", left)
+	}
+
+	c.replica.isReplaying = false
+	c.commit()
+	c.run(lease)
+	if left := a.LongestGrant(); left <= state.LAN.Lease {
+		t.Errorf("after the replay, a has a lease of only %v", left)
+	}
+}
+
 // Restart-hold.
 
 func TestExtendedLease(t *testing.T) {

@@ -119,7 +119,8 @@ func (c *Configuration) observe() *state.State {
 func (c *Configuration) MayChangeVoters() bool {
 	raft := c.options.Raft
 	view := c.observe()
-	maxLease := max(view.MaxLeaseInUse(), c.options.MaxLease())
+	// A daemon that has just started may use the default lease until it has replayed its log, and the log does not record that.
+	maxLease := max(view.MaxLeaseInUse(), c.options.MaxLease(), state.LAN.Lease)
 	isCommitted := raft.NewestConfig() == view.Voters.Index
 	term := raft.Term()
 	c.mu.Lock()

@@ -44,6 +44,18 @@ func TestVoterChangeWaitsForTheLongestLease(t *testing.T) {
 	clustertest.Diff(t, "allowed", false, c.MayChangeVoters())
 }
 
+// A daemon that has just started may have a longer lease than the current profile's.
+func TestVoterChangeWaitsForTheLeaseOfANewProcess(t *testing.T) {
+	c, raft, clock := settledLeader(t)
+	clustertest.Commit(t, raft, state.Command{SetProfile: new(state.Fast)})
+	clustertest.Commit(t, raft, state.Command{ConfirmProfile: &state.ConfirmProfile{Node: "a", ProfileIndex: raft.View().ProfileIndex}})
+	clustertest.Diff(t, "the longest lease by the log", state.Fast.Lease, c.observe().MaxLeaseInUse())
+	clock.advance(state.LAN.Lease)
+	clustertest.Diff(t, "allowed while that lease may run", false, c.MayChangeVoters())
+	clock.advance(state.LAN.Lease)
+	clustertest.Diff(t, "allowed afterwards", true, c.MayChangeVoters())
+}
+
 func TestVoterChangeWaitsAfterASuspension(t *testing.T) {
 	c, _, clock := settledLeader(t)
 	clock.suspended = time.Hour

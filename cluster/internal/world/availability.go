@@ -558,9 +558,14 @@ func (w *World) outranksFailingHolder(h *Host, g *groupHistory) bool {
 	return mayPreempt && !isLastChoice && g.spec.PriorityOn(h.Name) > g.spec.PriorityOn(g.holder.Name)+weight
 }
 
-// longestOrdinaryLease returns the profile's lease, or that of an earlier profile if a node may still be using it.
+// longestOrdinaryLease returns the profile's lease, or that of an earlier profile if a node may still be using it. A node
+// that has just started may use the default one.
 func (w *World) longestOrdinaryLease() time.Duration {
-	return max(w.history.view.Profile.Lease, w.history.view.MaxLease)
+	lease := max(w.history.view.Profile.Lease, w.history.view.MaxLease)
+	if time.Since(w.history.initialLeaseAt) <= state.LAN.Lease {
+		return max(lease, state.LAN.Lease)
+	}
+	return lease
 }
 
 // grantTime returns how long a voter may keep a grant for a lease, on a clock that may be slow.

@@ -29,6 +29,8 @@ type faultHistory struct {
 	degradedAt   time.Time
 	heavyLossAt  time.Time
 	pausedAt     time.Time // by the committed state
+	// initialLeaseAt is when a node that had not replayed its log last had a longer lease than the profile's.
+	initialLeaseAt time.Time
 
 	// earlierPortOutageAt is when a service port, on any host, was last down before the latest such outage began.
 	earlierPortOutageAt time.Time
@@ -329,6 +331,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.nonVoterAt, !h.world.history.view.Votes(h.Name))
 	mark(&history.stalledAt, h.disk.latency >= hangingSync || h.disk.broken != nil || h.tcpBlocked+h.connectBlocked > 0)
 	mark(&history.unregisteredAt, !status.registered)
+	mark(&h.world.history.initialLeaseAt, !status.caughtUp && status.leaseLeft > h.world.history.view.Profile.Lease)
 	if status.member != nil {
 		h.sampleRemovals(status)
 		h.sampleStartupWait(status)

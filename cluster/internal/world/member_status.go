@@ -18,6 +18,7 @@ type memberStatus struct {
 	view         *state.State
 	newestConfig uint64    // the index of the newest voter configuration in the log, committed or not
 	registered   bool      // the node has seen its process in the log
+	caughtUp     bool      // the node has replayed its log
 	leadsSince   time.Time // zero unless the node is the leader
 	logEnd       consensus.LogPosition
 	mayGrant     bool
@@ -78,6 +79,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		logEnd:       m.Raft.LastPersisted(),
 		newestConfig: m.Raft.NewestConfig(),
 		registered:   previous.registered || m.Self.IsRegisteredIn(view),
+		caughtUp:     m.Raft.CaughtUp(),
 		mayGrant:     m.Raft.MayPromise(),
 		isOnlyVoter:  m.Raft.IsOnlyVoter(),
 		diskFailed:   m.Raft.DiskErr() != nil,
