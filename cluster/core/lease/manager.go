@@ -204,7 +204,8 @@ func NewManager(o Options) *Manager {
 	m.losses = newLossTracker(o, now, found)
 
 	id := promise.LeaseID(rand.Uint64() | 1) // never 0, which means "none"
-	timing := initialTiming(o.Replica.View())
+	// The current profile is unknown until the log has been replayed. The leader allows for the default one.
+	timing := timingOf(state.LAN)
 	if o.Adopted != nil {
 		id = o.Adopted.Client.LeaseID
 		m.client = promise.ResumeClient(timing, o.Adopted.Client)
@@ -215,15 +216,6 @@ func NewManager(o Options) *Manager {
 	m.stateFile.leaseID = id
 	m.nodeOf[id] = o.Self.Node
 	return m
-}
-
-// initialTiming returns the timing of a new process until it has replayed its log. The profile in its first view may have
-// been replaced since, and the leader waits only for the current lease or the default one before it changes the voters again.
-func initialTiming(view *state.State) promise.Timing {
-	if view.Profile.Lease > state.LAN.Lease {
-		return timingOf(state.LAN)
-	}
-	return timingOf(view.Profile)
 }
 
 func timingOf(profile state.Profile) promise.Timing {

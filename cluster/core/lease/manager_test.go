@@ -435,7 +435,7 @@ func TestVotersGrantNoLongerLeaseThanTheLogPermits(t *testing.T) {
 	c.expect("one ordinary lease after a has failed", failover, "b: 1 2")
 }
 
-// The view of a new process may have a profile that the log has replaced since. The leader would not wait for its lease
+// While the log is replayed, the view may have a profile that has been replaced since. The leader would not wait for its lease
 // between two changes of the voters.
 func TestLeaseIsShortUntilTheLogIsReplayed(t *testing.T) {
 	c := newServingCluster(t, "a", "b", "c")
