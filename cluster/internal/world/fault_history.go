@@ -472,7 +472,7 @@ func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 			h.world.allowFailover()
 		}
 		history.outdatedAt = now
-	case view.Votes(h.Name):
+	case view.Votes(h.Name) && status.caughtUp: // The replay after a restart is no change.
 		history.changingAt = now
 	}
 }
