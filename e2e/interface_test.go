@@ -193,14 +193,16 @@ func TestIPv6Disabled(t *testing.T) {
 
 	at := time.Now()
 	w.step("IPv6 is disabled on all nodes")
-	for _, n := range s.Except(n) {
-		setDisableIPv6(n, "1")
-	}
-	s.Must(s.AwaitGroup(s.Wait(), "web", "reports why its IPv6 address is missing", func(g api.GroupStatus) bool {
-		return !slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool {
-			return !strings.Contains(c.Damped, "IPv6 is off on its interface eth0")
+	// The holder comes last, because the group would move to a node that the leader still believes to have IPv6.
+	for _, node := range append(s.Except(n, next), next) {
+		setDisableIPv6(node, "1")
+		s.Await(fmt.Sprintf("the leader knows why %s lacks the IPv6 address", node), func(context.Context) error {
+			if damped := s.candidate("web", node).Damped; !strings.Contains(damped, "IPv6 is off on its interface eth0") {
+				return fmt.Errorf("the reason is %q", damped)
+			}
+			return nil
 		})
-	}))
+	}
 	w.awaitHeld("web", next, web4)
 	w.step("IPv6 is enabled again")
 	for _, n := range s.Nodes {
