@@ -194,7 +194,7 @@ func TestIPv6Disabled(t *testing.T) {
 	at := time.Now()
 	w.step("IPv6 is disabled on all nodes")
 	// The holder comes last, because the group would move to a node that the leader still believes to have IPv6.
-	for _, node := range append(s.Except(n, next), next) {
+	for _, node := range append(s.Except(next), next) {
 		setDisableIPv6(node, "1")
 		s.Await(fmt.Sprintf("the leader knows why %s lacks the IPv6 address", node), func(context.Context) error {
 			if damped := s.candidate("web", node).Damped; !strings.Contains(damped, "IPv6 is off on its interface eth0") {

@@ -204,7 +204,8 @@ func NewManager(o Options) *Manager {
 	m.losses = newLossTracker(o, now, found)
 
 	id := promise.LeaseID(rand.Uint64() | 1) // never 0, which means "none"
-	// The current profile is unknown until the log has been replayed. The leader allows for the default one.
+	// The current profile is unknown until the log has been replayed. The default lease is safe, because the leader waits
+	// at least that long between two changes of the voters.
 	timing := timingOf(state.LAN)
 	if o.Adopted != nil {
 		id = o.Adopted.Client.LeaseID

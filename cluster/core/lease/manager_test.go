@@ -435,8 +435,8 @@ func TestVotersGrantNoLongerLeaseThanTheLogPermits(t *testing.T) {
 	c.expect("one ordinary lease after a has failed", failover, "b: 1 2")
 }
 
-// While the log is replayed, the view may have a profile that has been replaced since. The leader would not wait for its lease
-// between two changes of the voters.
+// A node that is still replaying its log may see an outdated profile. If it requested that profile's longer lease, the lease
+// could outlast the leader's delay between two changes of the voters.
 func TestLeaseIsShortUntilTheLogIsReplayed(t *testing.T) {
 	c := newServingCluster(t, "a", "b", "c")
 	c.commit(state.Command{SetProfile: new(state.WAN)})

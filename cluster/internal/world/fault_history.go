@@ -75,7 +75,7 @@ type hostHistory struct {
 
 	outdatedSince time.Time // since when the node has not known the current voters; zero while it does
 	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
-	changingAt    time.Time // that had lasted for less, and the node was a voter
+	changingAt    time.Time // a voter was waiting for a change of the voters that had not stalled
 
 	couldReceiveAt time.Time // BlockUDP was not in effect
 
