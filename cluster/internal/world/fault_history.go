@@ -29,7 +29,8 @@ type faultHistory struct {
 	degradedAt   time.Time
 	heavyLossAt  time.Time
 	pausedAt     time.Time // by the committed state
-	// initialLeaseAt is when a node that had not replayed its log last had a longer lease than the profile's.
+	// A daemon requests the default lease until it has replayed its log. initialLeaseAt is when such a lease was last seen to
+	// outlast that of the current profile.
 	initialLeaseAt time.Time
 
 	// earlierPortOutageAt is when a service port, on any host, was last down before the latest such outage began.

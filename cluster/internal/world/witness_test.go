@@ -109,7 +109,8 @@ func TestPlannedMoveAcrossACutLink(t *testing.T) {
 	})
 }
 
-// For the same reason, a group leaves a holder whose check has failed one lease later than it otherwise would.
+// With the link between the hosts cut, only the witness can tell the holder of the standby's claim. After a failed check, the
+// group therefore moves one lease later than usual.
 func TestFailedCheckAcrossACutLink(t *testing.T) {
 	for _, weight := range []int{0, -20} {
 		t.Run(fmt.Sprint("weight ", weight), func(t *testing.T) {
