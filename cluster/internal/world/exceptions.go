@@ -280,12 +280,24 @@ func (w *World) voterExcuse(voter *Host) excuse {
 		excuse{startupWait, history.waitsUntil},
 		membershipChange.after(history.misgrantedAt, w.grantTime(w.longestOrdinaryLease())),
 	)
-	if time.Since(latest(history.unregisteredAt, history.outdatedAt)) > time.Minute {
-		return e
+	// untilCommitted ends an excuse for what was last observed at a time, once the commit that it waits for is overdue.
+	untilCommitted := func(observed, since time.Time) excuse {
+		if time.Since(observed) > time.Minute {
+			return excuse{}
+		}
+		commit := w.commitExcuse(voter, since)
+		return excuse{commit.exception, earliest(commit.until, observed)}
 	}
-	commit := w.commitExcuse(voter, history.outdatedSince)
-	until := func(observed time.Time) excuse { return excuse{commit.exception, earliest(commit.until, observed)} }
-	return longest(e, until(history.unregisteredAt).as(startupWait), until(history.outdatedAt).as(membershipChange))
+	var lagsSince time.Time
+	if history.isOutdated {
+		lagsSince = history.outdatedSince
+	}
+	return longest(
+		e,
+		untilCommitted(history.unregisteredAt, lagsSince).as(startupWait),
+		// A lag that has just ended may already have cost a holder its lease.
+		untilCommitted(history.outdatedAt, history.outdatedSince).as(membershipChange),
+	)
 }
 
 // commitExcuse returns until when it may take to commit a command about a host that became necessary at a time, and to

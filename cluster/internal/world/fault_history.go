@@ -74,7 +74,8 @@ type hostHistory struct {
 	unregisteredAt time.Time     // the node's own log did not name its process
 	hasSavedGrants bool          // a process of this boot has registered, and so leaves its grants to the next one
 
-	outdatedSince time.Time // since when the node has not known the current voters; zero while it does
+	isOutdated    bool      // the node does not know the current voters
+	outdatedSince time.Time // when that last began
 	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
 	changingAt    time.Time // a voter was waiting for a change of the voters that had not stalled
 
@@ -464,8 +465,9 @@ func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 	spare := view.Profile.Lease*7/8 - view.Profile.Renew - 2*h.world.slowestDelay()
 	switch {
 	case status.newestConfig == view.Voters.Index && status.view.Voters.Index == view.Voters.Index:
-		history.outdatedSince = time.Time{}
-	case history.outdatedSince.IsZero():
+		history.isOutdated = false
+	case !history.isOutdated:
+		history.isOutdated = true
 		history.outdatedSince = now
 	case now.Sub(history.outdatedSince) > min(view.Profile.Renew, spare):
 		// A commit that begins to stall can cost a holder this node's vote, and its groups then need a failover.
