@@ -26,8 +26,8 @@ type RegisteredLease interface {
 	LongestGrant() time.Duration
 }
 
-// SetStopping suspends or resumes the registration. The caller suspends it before recording that the daemon stops;
-// otherwise the daemon would be registered again.
+// SetStopping suspends or resumes the registration, except that of a voter that is leaving. The caller suspends it before
+// recording that the daemon stops; otherwise the daemon would be registered again.
 func (r *Registration) SetStopping(stopping bool) { r.stopping.Store(stopping) }
 
 // Due returns the next command to propose, or nil if the state is up to date.
@@ -35,18 +35,22 @@ func (r *Registration) Due(view *state.State) *state.Command {
 	me := r.Self.EntryIn(view)
 	status := r.Lease.Status()
 	switch {
-	case me == nil || me.Leaving || r.stopping.Load() || status.Replaced || r.Self.MustBeAdmitted(me):
+	case me == nil || status.Replaced || r.Self.MustBeAdmitted(me):
+		return nil
+	case me.Leaving:
+		// The quorum may need this voter until it has left Raft's configuration, and the learner that is to replace it
+		// is not promoted without a lease. One registration is enough for a process to grant leases.
+		if view.Votes(me.Name) && !status.WasRegistered && !r.Self.IsRegisteredIn(view) {
+			return r.started(me, status)
+		}
+		return nil
+	case r.stopping.Load():
 		return nil
 	case !r.Self.IsRegisteredIn(view):
 		if status.WasRegistered && !r.Lease.HasLease() {
 			return nil // The leader has declared this process failed, and would do so again.
 		}
-		return &state.Command{Started: &state.Started{
-			Process:   state.Process{Node: me.Name, Incarnation: r.Self.Incarnation},
-			DataDirID: r.Self.DataDirID,
-			Previous:  me.Incarnation,
-			Why:       status.LastLoss.Why,
-		}}
+		return r.started(me, status)
 	case me.ExtendedLease != 0 && r.Lease.ExtensionOver():
 		return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name}}
 	case view.AwaitsProfileConfirmation(me) && r.Lease.ExtensionOver():
@@ -59,4 +63,14 @@ func (r *Registration) Due(view *state.State) *state.Command {
 		return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name, Lease: roundedUp}}
 	}
 	return nil
+}
+
+// started returns the command that registers this process in place of the one that the node's entry names.
+func (r *Registration) started(me *state.Node, status Status) *state.Command {
+	return &state.Command{Started: &state.Started{
+		Process:   state.Process{Node: me.Name, Incarnation: r.Self.Incarnation},
+		DataDirID: r.Self.DataDirID,
+		Previous:  me.Incarnation,
+		Why:       status.LastLoss.Why,
+	}}
 }

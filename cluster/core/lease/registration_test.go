@@ -25,6 +25,9 @@ func TestDueCommand(t *testing.T) {
 	running := clustertest.ClusterOf(t, "a", "b")
 	extended := clustertest.Grow(t, running, state.Command{ExtendLease: &state.ExtendLease{Node: "a", Lease: time.Minute}})
 	stopped := clustertest.Grow(t, running, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("a")}}})
+	leaving := clustertest.Grow(t, stopped, state.Command{Leave: &state.Leave{Node: "a"}})
+	left := *leaving
+	left.Voters.Names = []string{"b"}
 	nothing := func(*Registration) {}
 	wasRegistered := Status{WasRegistered: true}
 	for _, tt := range []struct {
@@ -42,6 +45,10 @@ func TestDueCommand(t *testing.T) {
 		{"not a member", running, registeredLease{}, func(r *Registration) { r.Self.DataDirID = "other" }, ""},
 		{"replaced by another process", stopped, registeredLease{status: Status{Replaced: true}}, nothing, ""},
 		{"stopping", stopped, registeredLease{}, func(r *Registration) { r.SetStopping(true) }, ""},
+		{"leaving voter", leaving, registeredLease{}, nothing, "started"},
+		{"told to leave before it has registered", leaving, registeredLease{}, func(r *Registration) { r.SetStopping(true) }, "started"},
+		{"leaving voter that grants already", leaving, registeredLease{status: wasRegistered}, nothing, ""},
+		{"leaving, and no longer a voter", &left, registeredLease{}, nothing, ""},
 		{"at another address", stopped, registeredLease{}, func(r *Registration) { r.Self.Address = "elsewhere:2" }, ""},
 		{"restart-hold in use", extended, registeredLease{extended: true}, nothing, ""},
 		{"restart-hold over", extended, registeredLease{}, nothing, "extend lease"},

@@ -109,12 +109,34 @@ func TestOnlyVoterIsRemoved(t *testing.T) {
 	})
 }
 
+// The only voter restarts after it has begun to leave, and before its replacement is promoted. It has to grant leases
+// again, because a learner is not promoted without one.
+func TestOnlyVoterRestartsWhileLeaving(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		voter, learner := withOneVoter(w)
+		learner.PowerOff()
+		expectRefusal(voter, api.LeaveRequest{Force: true}, "out of Raft's configuration")
+		voter.PowerOff()
+		voter.Start()
+		learner.Start()
+		w.Within(settleTimeout, learner.Name+" serves as the only member", func() bool {
+			return learner.Holds("g1") && role(learner, learner) == "voter" && role(learner, voter) == ""
+		})
+	})
+}
+
+// withOneVoter makes the follower of a cluster of two a learner.
+func withOneVoter(w *World) (voter, learner *Host) {
+	voter = w.awaitLeader()
+	learner = w.Hosts(voter)[0]
+	mustCall(voter, api.RoleRequest{Node: learner.Name, Role: "learner"})
+	return voter, learner
+}
+
 // If the only other host is a learner by the operator's choice, it is promoted all the same.
 func TestLastLearnerIsPromoted(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
-		voter := w.awaitLeader()
-		learner := w.Hosts(voter)[0]
-		mustCall(voter, api.RoleRequest{Node: learner.Name, Role: "learner"})
+		voter, learner := withOneVoter(w)
 		mustCall(learner, api.RemoveRequest{Node: voter.Name, Force: true})
 		w.awaitLeader(voter)
 		w.Move("g1", learner)
