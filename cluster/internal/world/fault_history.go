@@ -461,8 +461,13 @@ func (w *World) briefHold() (lease time.Duration) {
 func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 	history := &h.faults
 	view := h.world.history.view
-	// A lease bridges the commit only if that leaves time for the renewal after it, which takes a round trip.
-	spare := view.Profile.Lease*7/8 - view.Profile.Renew - 2*h.world.slowestDelay()
+	// A lease bridges the commit only if that leaves time for the renewal after it, which takes a round trip. A new voter
+	// needs one more, to start a session.
+	roundTrip := 2 * h.world.slowestDelay()
+	spare := view.Profile.Lease*7/8 - view.Profile.Renew - roundTrip
+	if now.Sub(history.nonVoterAt) <= view.Profile.Lease {
+		spare -= roundTrip
+	}
 	switch {
 	case status.newestConfig == view.Voters.Index && status.view.Voters.Index == view.Voters.Index:
 		history.isOutdated = false
