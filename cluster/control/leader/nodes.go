@@ -32,12 +32,15 @@ type Nodes struct {
 // duration. After an outage of the whole network, their first reports still say that no peer is reachable.
 //
 // The reports do count before this process has had any lease. When all hosts have new addresses, no node can acquire
-// one until the processes at the old addresses have been declared failed.
+// one until the processes at the old addresses have been declared failed. The reports also count while this node is leaving:
+// the voters then ignore its renewals, and its removal may have to wait until a failed voter has been replaced.
 func (n Nodes) Failed(cluster health.Cluster) []state.Process {
 	var udp health.Connectivity
 	status := n.Lease.Status()
 	neverHadLease := status.Expiry == 0
-	if neverHadLease || cluster.Now.Sub(status.AcquiredAt) > cluster.State.Profile.Lease {
+	entry := n.Self.EntryIn(cluster.State)
+	isLeaving := entry != nil && entry.Leaving
+	if neverHadLease || isLeaving || cluster.Now.Sub(status.AcquiredAt) > cluster.State.Profile.Lease {
 		udp = cluster.UDPUnreachable()
 	}
 	self := state.Process{Node: n.Self.Node, Incarnation: n.Self.Incarnation}

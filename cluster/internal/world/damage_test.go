@@ -172,6 +172,38 @@ func TestFullDiskDuringAutomaticRejoin(t *testing.T) {
 	})
 }
 
+// The leader is removed by force just after the other host has lost its data. That host cannot rejoin until its former
+// daemon has been declared failed, and the leader has to do that although it no longer gets a lease.
+func TestAutomaticRejoinWhileTheLeaderIsRemoved(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		leader := w.awaitLeader()
+		damaged := w.Hosts(leader)[0]
+		damageVoterFile(damaged)
+		w.Sleep(state.LAN.Lease / 2)
+		expectRefusal(damaged, api.RemoveRequest{Node: leader.Name, Force: true}, "is not complete yet")
+		w.awaitHolder("g1", damaged, 2*joinTimeout)
+	})
+}
+
+// With three hosts, the same removal can leave the cluster without a quorum. The host that still has its data can recover.
+func TestRecoveryAfterRemovalDuringAutomaticRejoin(t *testing.T) {
+	need.Time(t)
+	for _, removesLeader := range []bool{true, false} {
+		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+			remaining, removed, damaged := roles(w)
+			if removesLeader {
+				remaining, removed = removed, remaining
+			}
+			damageVoterFile(damaged)
+			try(remaining, api.RemoveRequest{Node: removed.Name, Force: true})
+			removed.PowerOff()
+			damaged.PowerOff()
+			w.Sleep(time.Minute)
+			recoverAsAdvised(w, remaining)
+		})
+	}
+}
+
 // The log that such a host has received names its former self, so a cluster that continued from it would have no member.
 func TestNoRecoveryDuringAutomaticRejoin(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
