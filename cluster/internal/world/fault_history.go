@@ -333,7 +333,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.nonVoterAt, !h.world.history.view.Votes(h.Name))
 	mark(&history.stalledAt, h.disk.latency >= hangingSync || h.disk.broken != nil || h.tcpBlocked+h.connectBlocked > 0)
 	mark(&history.unregisteredAt, !status.registered)
-	mark(&h.world.history.initialLeaseAt, !status.caughtUp && status.leaseLeft > h.world.history.view.Profile.Lease)
+	mark(&h.world.history.initialLeaseAt, h.hasInitialLease(status))
 	if status.member != nil {
 		h.sampleRemovals(status)
 		h.sampleStartupWait(status)
@@ -357,6 +357,21 @@ func (h *Host) sampleFaults(now time.Time) {
 		h.sampleRestartHold(now, entry)
 	}
 	h.sampleClocks(now)
+}
+
+// hasInitialLease reports whether a daemon that has not replayed its log has been granted more than the lease of the current
+// profile. A single voter can delay a failover with such a grant, even if the others have shortened the request.
+func (h *Host) hasInitialLease(status memberStatus) bool {
+	if status.caughtUp || status.leaseLeft <= 0 {
+		return false
+	}
+	view := h.world.history.view
+	permitsLongerLease := func(other *Host) bool {
+		voter := other.memberStatus()
+		isOtherVoter := other != h && voter.member != nil && view.Votes(other.Name)
+		return isOtherVoter && (!voter.caughtUp || voter.view.MaxLeaseInUse() > view.Profile.Lease)
+	}
+	return status.leaseLeft > view.Profile.Lease || slices.ContainsFunc(h.world.hosts, permitsLongerLease)
 }
 
 // sampleClaimants follows the first moments of a new voter. Until the holder's next renewal arrives, that voter may grant a
@@ -465,7 +480,9 @@ func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 	// needs one more, to start a session.
 	roundTrip := 2 * h.world.slowestDelay()
 	spare := view.Profile.Lease*7/8 - view.Profile.Renew - roundTrip
-	if now.Sub(history.nonVoterAt) <= view.Profile.Lease {
+	mayVote := view.Votes(h.Name) || status.newestConfig > view.Voters.Index
+	isNewVoter := mayVote && now.Sub(history.nonVoterAt) <= view.Profile.Lease
+	if isNewVoter {
 		spare -= roundTrip
 	}
 	switch {
