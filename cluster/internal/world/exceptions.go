@@ -225,7 +225,7 @@ func (w *World) eligibleAt(h *Host, g *groupHistory) time.Time {
 		at = latest(at, latest(h.faults.serviceDownAt, g.changedAt, h.faults.downAt).Add(checkFailoverTime))
 	}
 	if g.spec.Probe {
-		at = latest(at, h.faults.portDownAt.Add(portFailoverTime))
+		at = latest(at, h.faults.portDownAt.Add(portFailoverTime), h.faults.misledAt.Add(handoverTime))
 	}
 	return at
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/control/health"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/wiring"
@@ -97,6 +98,7 @@ type hostHistory struct {
 	portDownAt    time.Time
 	filteredAt    time.Time // the switch port dropped only the virtual IPs
 	portUpAt      time.Time
+	misledAt      time.Time // the node considered itself isolated, while it may have had reports from before its return
 
 	restartHold   holdPeriod // the latest one
 	holdIndex     uint64     // of the command that last began or cancelled one
@@ -349,6 +351,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.portDownAt, h.unplugged+h.vipsFiltered > 0)
 	mark(&history.filteredAt, h.vipsFiltered > 0 || h.world.blackout)
 	mark(&history.portUpAt, h.unplugged == 0)
+	mark(&history.misledAt, status.isolated && now.Sub(history.downAt) <= health.MaxReportAge)
 	if entry != nil && entry.ExtendedAt != history.holdIndex {
 		history.holdIndex = entry.ExtendedAt
 		history.holdChangedAt = now

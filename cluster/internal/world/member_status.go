@@ -26,6 +26,7 @@ type memberStatus struct {
 	diskFailed   bool
 	diverged     bool
 	silent       bool          // a drill drops the node's renewals and reports
+	isolated     bool          // the node considers itself cut off from the network of a group
 	blackholes   int           // how many groups the node remembers as blackholed
 	stopping     bool          // the member is handing over its groups, for example because it leaves the cluster
 	maxLease     time.Duration // the longest lease that the voter may have granted, by its disk and its log
@@ -85,6 +86,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		diskFailed:   m.Raft.DiskErr() != nil,
 		diverged:     m.Raft.Diverged() != nil,
 		silent:       m.Control.Drills.IsSilent(),
+		isolated:     len(report.IsolatedOn) > 0,
 		blackholes:   len(report.Blackholed),
 		stopping:     report.Stopping,
 		maxLease:     max(m.Stores.Voter.MaxLease(), view.MaxLeaseInUse()),
