@@ -149,7 +149,11 @@ func isReleaseOverdue(h *Host, g *groupHistory) bool {
 func (w *World) waitingQuorumExcuse(h *Host) excuse {
 	var waits []excuse
 	for _, quorum := range w.history.quorums {
-		if w.apartAt(h, quorum).Before(time.Now()) {
+		apartAt := w.apartAt(h, quorum)
+		if h.memberStatus().diskFailed { // The host counts as down, but it renews its lease until it restarts.
+			apartAt = latest(latestOf(quorum, func(f *hostHistory) time.Time { return f.downAt }), w.cutAt(h, quorum))
+		}
+		if apartAt.Before(time.Now()) {
 			waits = append(waits, excuse{startupWait, latestOf(quorum, func(f *hostHistory) time.Time { return f.waitsUntil })})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
 	"vipd/e2e/need"
 )
@@ -633,4 +634,26 @@ func (w *World) expectReport(text string, limit time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.failures = slices.DeleteFunc(w.failures, func(failure string) bool { return strings.Contains(failure, text) })
+}
+
+// A holder whose disk has failed renews its lease until it restarts. The voters therefore keep its group for it, even while
+// its only quorum includes a voter in its startup wait.
+func TestStartupWaitInterruptsHolderThatIsAboutToRestart(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		holder := w.learner()
+		leader := w.awaitLeader()
+		followers := w.Hosts(holder, leader)
+		w.Move("g1", holder)
+		restartHold(w, leader, 5*time.Second) // This prolongs the startup wait.
+		w.Sleep(time.Second)
+		holder.FullDisk(true)
+		w.token(leader)
+		w.Within(settleTimeout, "the disk has failed", func() bool { return warns(holder, condition.DiskFailed, "") })
+		w.CutDirection(followers[:1], []*Host{holder})
+		resume := followers[1].Suspend()
+		resume()
+		holder.FullDisk(false)
+		w.Within(failover, "the holder is interrupted", func() bool { return !holder.Holds("g1") })
+		w.Settle()
+	})
 }
