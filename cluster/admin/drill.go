@@ -179,7 +179,9 @@ func (h handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Pro
 		if running == nil || running.Index != started.Index {
 			return true
 		}
-		last = in
+		if !isAheadOfLog(in, last, started.Groups) {
+			last = in
+		}
 		return false
 	})
 	if err != nil {
@@ -196,6 +198,37 @@ func (h handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Pro
 	result.Hooks, result.Unreported = h.awaitHooks(ctx, started, plan, progress)
 	result.Passed = hasPassed(result)
 	return result, nil
+}
+
+// isAheadOfLog reports whether the reports in a snapshot show a move of one of the groups that this node's log lacks. A
+// handover does not wait for every node's log, so such a move may follow the end of a drill that still seems to run.
+// previous is an earlier snapshot.
+func isAheadOfLog(in, previous status.Input, groups []string) bool {
+	for _, group := range groups {
+		assignment := in.State.Assignments[group]
+		if assignment == nil {
+			continue
+		}
+		wasHeld := heldGeneration(previous, assignment.Holder, group) != 0
+		if wasHeld && heldGeneration(in, assignment.Holder, group) == 0 {
+			return true
+		}
+		for node := range in.Peers {
+			if heldGeneration(in, node, group) > assignment.Generation {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// heldGeneration returns the generation with which a node reports that it holds a group, or 0.
+func heldGeneration(in status.Input, node, group string) uint64 {
+	report := in.Peers[node].Report
+	if report == nil {
+		return 0
+	}
+	return report.Holds[group]
 }
 
 // eventsOfDrill returns the events between the start and the end of a drill.

@@ -207,6 +207,45 @@ func TestDrillFindsUnreachableStandby(t *testing.T) {
 	})
 }
 
+// Preemption moves the group back as soon as the drill is over. A node whose log lags sees that move before it learns of
+// the drill's end, and must not take the move for the outcome.
+func TestDrillResultOmitsTheMoveBack(t *testing.T) {
+	for name, operator := range map[string]string{"requested at the successor": "b", "requested at a third host": "c"} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+				preferred, successor := w.Host("a"), w.Host("b")
+				w.Install("/start", func(ctx context.Context, h *Host) error {
+					if h == preferred {
+						loop.Sleep(ctx, 5*time.Second) // The group is still on its way back when the log catches up.
+					}
+					return nil
+				})
+				g := groupsOf(w.setup)[0]
+				g.Preempt = true
+				g.Priorities = map[string]int{preferred.Name: 120, successor.Name: 110}
+				g.Prepare = &state.Hook{Path: "/start", Timeout: time.Minute}
+				w.apply(preferred, g)
+				w.awaitHolder("g1", preferred, settleTimeout)
+				awaitHealthy(preferred)
+
+				var result api.DrillResult
+				var err error
+				done := w.inBackground(func() { result, err = drillAt(w.Host(operator)) })
+				w.awaitHolder("g1", successor, settleTimeout)
+				w.stays("g1", successor, time.Second)
+				repair := w.BlockTCP(w.Host(operator))
+				w.Within(settleTimeout, "the move back begins", func() bool { return !successor.Holds("g1") })
+				repair()
+
+				<-done
+				if err != nil || !result.Passed || result.Groups[0].Holder != successor.Name {
+					w.Fail("drill: %+v, %v", result, err)
+				}
+			})
+		})
+	}
+}
+
 func TestDrillEndsByItself(t *testing.T) {
 	for name, disturb := range map[string]func(holder, standby *Host){
 		"the requesting node dies": func(_, standby *Host) { standby.PowerOff() },
