@@ -136,7 +136,10 @@ func (m *machine) enter(ctx context.Context, args ...string) (*exec.Cmd, error) 
 	if init == nil {
 		return nil, fmt.Errorf("%s: %w", m, errPoweredOff)
 	}
-	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"--all", "--target", strconv.Itoa(init.Pid)}, args...)...)
+	pid := strconv.Itoa(init.Pid)
+	// In a chroot, the root of the container's mount namespace is not the container's root directory.
+	options := []string{"--all", "--target", pid, "--root", "--wd=/proc/" + pid + "/root"}
+	cmd := exec.CommandContext(ctx, "nsenter", append(options, args...)...)
 	// Killing nsenter does not kill its child, which would keep the output pipes open.
 	cmd.WaitDelay = time.Second
 	return cmd, nil
