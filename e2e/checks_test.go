@@ -123,7 +123,9 @@ func TestChecks(t *testing.T) {
 		s.ip(n, "link", "set", "up0", "up")
 	}
 	g := harness.Group("web", web4.String()+"/24", web6.String()+"/64")
-	g.Priorities = map[string]int{first.Name: 100, second.Name: 95, s.Nodes[2].Name: 90}
+	// The faults come while the addresses are new, when any successor may be the first to claim them. So there is only one.
+	g.Nodes = []string{first.Name, second.Name}
+	g.Priorities = map[string]int{first.Name: 100, second.Name: 95}
 	g.Checks = []state.CheckUse{{Name: "uplink"}, {Name: "healthy", Weight: -20}}
 	g.Damping = new(time.Duration) // No damping, so that the group moves back every time.
 	checks := []state.Check{
@@ -148,7 +150,7 @@ func TestChecks(t *testing.T) {
 		s.step(name, func(s *scenario) {
 			w := s.watch(web4, web6)
 			w.awaitHeld("web", first, web4, web6)
-			s.awaitSuccessors("web", second, s.Nodes[2])
+			s.awaitSuccessors("web", second)
 			at := time.Now()
 			w.step("%s fails on %s", fault.check, first)
 			s.ip(first, fault.inject...)
@@ -212,7 +214,7 @@ func TestChecks(t *testing.T) {
 	})
 	s.step("a script that cannot run", func(s *scenario) {
 		s.Must(os.Chmod(filepath.Join(dir, "healthy"), 0o777))
-		for _, n := range s.Nodes {
+		for _, n := range []*harness.Node{first, second} {
 			if result := s.awaitCheck("healthy", n, "failing"); !strings.Contains(result.Text, "cannot run it") {
 				s.Errorf("output on %s = %q, want an error about running the script", n, result.Text)
 			}
