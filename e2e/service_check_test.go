@@ -110,6 +110,8 @@ func TestTakeoverThatClientsCannotReach(t *testing.T) {
 	_, err := api.Call(s.Wait(), holder.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{site}})
 	s.Must(err)
 	s.Must(s.AwaitHolder(s.Wait(), "web", holder))
+	// Downtime counts from the last time that the service worked, and is unknown if the standby has never seen it work.
+	s.awaitCheck(site.Name, holder, "ok")
 	s.nft(standby, "table inet site { chain input { type filter hook input priority 0; iifname eth0 tcp dport 80 drop; }; }")
 	s.Await("the group can be moved", func(ctx context.Context) error {
 		_, err := api.Call(ctx, standby.Client, api.MoveRequest{Group: "web", Node: standby.Name})
