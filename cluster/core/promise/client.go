@@ -283,7 +283,13 @@ func (c *Client) nextRenewal() Instant {
 		return never
 	}
 	wait := c.timing.Renew
-	if !c.isQuorum(func(p *peer) bool { return p.number >= c.round }) {
+	needsNewVoter := c.deadline != 0 && !c.isQuorum(func(p *peer) bool { return p.session != 0 })
+	switch {
+	case needsNewVoter:
+		// The held addresses depend on the grants of the former voters. A new voter ignores requests until the change is in
+		// its log, so the first request is often lost, and the voter then needs two round trips to grant anything.
+		wait /= 8
+	case !c.isQuorum(func(p *peer) bool { return p.number >= c.round }):
 		wait /= 2 // retry early, so that a lost datagram costs little
 	}
 	// Retries speed up as the lease runs out. This also covers a lease that the voters have shortened.

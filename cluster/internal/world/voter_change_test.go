@@ -260,3 +260,32 @@ func TestHandoverDuringAVoterChange(t *testing.T) {
 		w.HeldWithin(failover)
 	})
 }
+
+// A single voter commits a promotion by itself, so the holder's first request reaches the new voter before the change does.
+// The standby learns of the change later, from its next renewal, and the new voter may grant it the address first. The holder
+// keeps serving, wherever the promotion falls between two renewals.
+func TestSingleVoterPromotesRemoteWitness(t *testing.T) {
+	need.Time(t)
+	const latency = 15 * time.Millisecond
+	Play(t, pairWithWitness, func(w *World) {
+		holder, standby, witness := w.Host("a"), w.Host("b"), w.Host("c")
+		w.Delay(w.Hosts(witness), []*Host{witness}, latency)
+		w.Delay([]*Host{witness}, w.Hosts(witness), latency)
+		witness.SlowDisk(5 * time.Millisecond)
+		setProfile(w, holder, state.Fast)
+		w.Move("g1", holder)
+		mustCall(holder, api.RoleRequest{Node: standby.Name, Role: "learner"})
+
+		for offset := time.Duration(0); offset < state.Fast.Renew; offset += state.Fast.Renew / 20 {
+			mustCall(holder, api.RoleRequest{Node: witness.Name, Role: "learner"})
+			w.stays("g1", holder, 2*time.Second+offset)
+			repair := w.BlockTCP(standby)
+			w.promote(witness)
+			w.stays("g1", holder, state.Fast.Lease*2)
+			repair()
+			if role(holder, witness) == "learner" {
+				w.Fail("the witness has not been promoted")
+			}
+		}
+	})
+}
