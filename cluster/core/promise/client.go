@@ -283,12 +283,12 @@ func (c *Client) nextRenewal() Instant {
 		return never
 	}
 	wait := c.timing.Renew
-	needsNewVoter := c.deadline != 0 && !c.isQuorum(func(p *peer) bool { return p.session != 0 })
+	needsNewVoter := c.deadline != 0 && c.LeaseExpiry() == 0
 	switch {
 	case needsNewVoter:
 		// The held addresses depend on the grants of the former voters. A new voter ignores requests until the change is in
 		// its log, so the first request is often lost, and the voter then needs two round trips to grant anything.
-		wait /= 8
+		wait = max(wait/8, time.Millisecond)
 	case !c.isQuorum(func(p *peer) bool { return p.number >= c.round }):
 		wait /= 2 // retry early, so that a lost datagram costs little
 	}
@@ -507,7 +507,8 @@ func (c *Client) handleResponse(now Instant, r RenewResponse) {
 
 	moreClaims := p.claimsAcked < r.ClaimsAcked && r.ClaimsAcked < c.claims.last
 	p.hasMoreGrants = len(r.Grants.List) == PerDatagram
-	p.renewNow = moreClaims || (p.hasMoreGrants && p.grantsAcked < r.Grants.Upto)
+	// An earlier response in the same batch may have made a request due already.
+	p.renewNow = p.renewNow || moreClaims || (p.hasMoreGrants && p.grantsAcked < r.Grants.Upto)
 	p.number = r.Number
 	p.expiry = max(p.expiry, r.Expiry)
 	p.claimsAcked = max(p.claimsAcked, r.ClaimsAcked)

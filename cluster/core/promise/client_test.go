@@ -309,3 +309,39 @@ func TestSlowerTimingKeepsTheAddresses(t *testing.T) {
 		t.Error("the client has given up an address whose grants are as fresh as usual")
 	}
 }
+
+// A holder asks a new voter twice, and both responses arrive together. Its claims must follow at once, and must be repeated
+// soon if they are lost, because the grants of the former voters are running out.
+func TestHolderHurriesToClaimAtANewVoter(t *testing.T) {
+	own, now := started("n1")
+	added, _ := started("n2")
+	holder := NewClient(7, 0, fast)
+	exchange(now, holder, own, VotersCommitted{1, []string{"n1"}})
+	exchange(now, holder, own, Want{Address: x1, Generation: 1})
+	voters := VotersCommitted{2, []string{"n1", "n2"}}
+	added.Step(now, voters)
+
+	// responsesTo gives the holder an event, and returns the new voter's responses without delivering them.
+	responsesTo := func(event ClientEvent) (responses Batch[ClientEvent]) {
+		for _, action := range holder.Step(now, event) {
+			if send, ok := action.(SendRequest); ok && send.To == added.name {
+				for _, result := range added.Step(now, send.Request) {
+					if response, ok := result.(RenewResponse); ok {
+						responses = append(responses, response)
+					}
+				}
+			}
+		}
+		return responses
+	}
+	first := responsesTo(voters)
+	now = holder.Deadline()
+	second := responsesTo(Tick{})
+	responsesTo(slices.Concat(first, second))
+	if added.Owner(x1) != 7 {
+		t.Error("the holder did not send its claims as soon as it had a session")
+	}
+	if wait := holder.Deadline().Sub(now); wait > fast.Renew/8 {
+		t.Errorf("the holder repeats its claims only after %v", wait)
+	}
+}

@@ -8,7 +8,7 @@ import (
 // Profile is the timing of the lease. It is the same on every node.
 type Profile struct {
 	Name string `json:"name"`
-	// Renew is the interval between renewals. A node retries after half of it while no quorum has acknowledged.
+	// Renew is the interval between renewals. A node retries after half of it, or sooner, while no quorum has acknowledged.
 	Renew time.Duration `json:"renew"`
 	// Lease is how long a lease is valid, counted from when its renewal was sent.
 	Lease time.Duration `json:"lease"`
