@@ -75,6 +75,13 @@ type pin struct {
 	until promise.Instant
 }
 
+// revoke sets when the scripts have to end, unless the address was revoked before.
+func (p *pin) revoke(leaseUntil promise.Instant) {
+	if p.until == 0 {
+		p.until = max(leaseUntil, 1)
+	}
+}
+
 // NewGate returns a Gate for a fence that is shut.
 func NewGate(clock platform.Clock, fence platform.Fence, alarms platform.Alarms, log *slog.Logger) *Gate {
 	return &Gate{
@@ -123,8 +130,8 @@ func (g *Gate) Revoke(ips []netip.Addr) {
 	defer g.mu.Unlock()
 	for _, ip := range ips {
 		delete(g.granted, ip)
-		if p := g.pins[ip]; p != nil && p.until == 0 {
-			p.until = max(g.leaseUntil, 1)
+		if p := g.pins[ip]; p != nil {
+			p.revoke(g.leaseUntil)
 		}
 	}
 	g.markRevoked(g.fenceDeadline())
@@ -225,6 +232,9 @@ func (g *Gate) Shut() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	clear(g.granted)
+	for _, p := range g.pins {
+		p.revoke(g.leaseUntil)
+	}
 	g.leaseUntil = 0
 	g.unleasedUntil = 0
 	g.arm()
@@ -264,16 +274,15 @@ func (g *Gate) arm() {
 	}
 }
 
-// setAlarms sets the alarms to the current deadlines. It ignores a deadline of 0: grants end early only if this node
-// releases them, and it does not release a pinned one. The caller holds mu.
+// setAlarms sets the alarms to the current deadlines. A deadline of 0 leaves its alarm as it is. The caller holds mu.
 func (g *Gate) setAlarms() {
 	set := func(alarm platform.Alarm, deadline promise.Instant) {
 		if err := alarm.Set(int64(deadline)); err != nil {
 			g.log.Warn("cannot tell the helper process when the lease ends", "error", err)
 		}
 	}
-	if g.leaseUntil != 0 {
-		set(g.alarms.Scripts, g.scriptDeadline())
+	if deadline := g.scriptDeadline(); deadline != 0 {
+		set(g.alarms.Scripts, deadline)
 	}
 	if deadline := g.fenceDeadline(); deadline != 0 {
 		now := g.clock.Now()
@@ -282,12 +291,12 @@ func (g *Gate) setAlarms() {
 	}
 }
 
-// scriptDeadline returns when the first grant ends on which a script may rely. The caller holds mu.
+// scriptDeadline returns when the first grant ends on which a script may rely, or 0 if there is none. The caller holds mu.
 func (g *Gate) scriptDeadline() promise.Instant {
 	deadline := g.leaseUntil
 	for _, p := range g.pins {
-		if p.until != 0 {
-			deadline = min(deadline, p.until)
+		if p.until != 0 && (deadline == 0 || p.until.Before(deadline)) {
+			deadline = p.until
 		}
 	}
 	return deadline
@@ -472,6 +481,23 @@ func (g *Gate) unpin(pinned []netip.Addr) {
 		}
 	}
 	// Setting an alarm that has just rung would let a killed script start again for the last moments of the lease.
+	if g.scriptDeadline() != previous {
+		g.setAlarms()
+	}
+}
+
+// shortenPins ends the scripts of revoked addresses no later than their grants. Grants end early if a voter has ended the
+// session, for example because it expired while this virtual machine was paused. Another node may already be running its own
+// script then. Grants from former voters do not count, so a change of the voters can end such a script early.
+func (g *Gate) shortenPins(grantedUntil func(netip.Addr) promise.Instant) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	previous := g.scriptDeadline()
+	for ip, p := range g.pins {
+		if p.until != 0 {
+			p.until = min(p.until, max(grantedUntil(ip), 1))
+		}
+	}
 	if g.scriptDeadline() != previous {
 		g.setAlarms()
 	}

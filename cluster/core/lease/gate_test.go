@@ -251,6 +251,31 @@ func TestAlarmsFollowTheLease(t *testing.T) {
 	clustertest.Diff(t, "alarm for addresses", g.clock.in(2*lease), g.addressAlarm.by)
 }
 
+// A script may finish while the voters still grant its revoked address, but no longer.
+func TestScriptsEndWithTheirGrants(t *testing.T) {
+	g := newTestGate(t)
+	g.grant("1")
+	g.pin(ips("1"))
+	g.Revoke(ips("1"))
+	g.SetDeadline(0)
+
+	g.shortenPins(func(netip.Addr) promise.Instant { return g.clock.in(2 * lease) })
+	clustertest.Diff(t, "alarm while the grant lasts", g.clock.in(lease), g.scriptAlarm.by)
+
+	g.shortenPins(func(netip.Addr) promise.Instant { return 0 })
+	clustertest.Diff(t, "the alarm is still ahead after the grant was lost", false, g.scriptAlarm.by.After(g.clock.Now()))
+}
+
+func TestShutDoesNotProlongScripts(t *testing.T) {
+	g := newTestGate(t)
+	g.grant("1 2")
+	g.pin(ips("1 2"))
+	g.Revoke(ips("1"))
+	g.SetDeadline(g.clock.in(lease / 2))
+	g.Shut()
+	clustertest.Diff(t, "alarm for scripts", g.clock.in(lease/2), g.scriptAlarm.by)
+}
+
 func TestVerify(t *testing.T) {
 	for err, wantBroken := range map[error]bool{nil: false, errors.New("timeout"): false, fence.ErrGone: true} {
 		g := newTestGate(t)

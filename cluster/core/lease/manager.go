@@ -526,6 +526,9 @@ func (m *Manager) stepClient(event promise.ClientEvent) {
 		m.removing = append(m.removing, revoked...)
 		loop.Wake(m.revoked)
 	}
+	if len(m.removing) > 0 {
+		gate.shortenPins(m.client.GrantedUntil)
+	}
 	if deadline != nil {
 		gate.extendRevoked(m.client.GrantedUntil)
 		gate.SetDeadline(*deadline)

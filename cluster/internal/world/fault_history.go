@@ -322,10 +322,6 @@ func (h *Host) sampleFaults(now time.Time) {
 		h.world.allowFailover()
 	}
 
-	// After a suspension, a node asks for a new lease only when the scripts of the former one have ended.
-	outlivesLease := func(run *hookRun) bool { return run.beganAt.Before(history.amnesiaAt) }
-	mark(&history.lapsedAt, slices.ContainsFunc(h.hooks, outlivesLease))
-
 	history.longestLog = consensus.Newest(history.longestLog, status.logEnd)
 	if h.lostData && isUp && status.registered && status.mayGrant {
 		h.lostData = false

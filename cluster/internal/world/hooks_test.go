@@ -39,6 +39,25 @@ func addHooks(w *World) *hooks {
 	return s
 }
 
+// startHook adds the scripts and begins a move of g1. It returns while h is running the script with a name, which is
+// "prepare" or "release".
+func startHook(w *World, h *Host, name string) *hooks {
+	other := w.Hosts(h)[0]
+	from, to := h, other
+	if name == "prepare" {
+		from, to = other, h
+	}
+	w.Move("g1", from)
+	scripts := addHooks(w)
+	// The command returns only after both scripts have ended.
+	w.inBackground(func() { try(other, api.MoveRequest{Group: "g1", Node: to.Name}) })
+	w.Within(hookDuration+time.Second, name+" is running", func() bool {
+		log := scripts.log()
+		return len(log) > 0 && log[len(log)-1] == h.Name+" "+name+" starts"
+	})
+	return scripts
+}
+
 func (s *hooks) install(name string) *state.Hook {
 	s.w.Install("/"+name, func(ctx context.Context, h *Host) error {
 		s.record(h, name+" starts")
@@ -138,19 +157,33 @@ func TestHooksEndWithTheLease(t *testing.T) {
 	for _, running := range []string{"prepare", "release"} {
 		t.Run(running, func(t *testing.T) {
 			eachFailure(t, func(w *World, victim *Host, fail func() func()) {
-				from, to := victim, w.Hosts(victim)[0]
-				if running == "prepare" {
-					from, to = to, from
-				}
-				w.Move("g1", from)
-				scripts := addHooks(w)
-				w.Move("g1", to)
-				w.Within(hookDuration+time.Second, running+" starts", func() bool {
-					return slices.Contains(scripts.log(), victim.Name+" "+running+" starts")
-				})
+				startHook(w, victim, running)
 				repair := fail()
 				w.HeldWithin(failover + 2*hookDuration)
 				repair()
+			})
+		})
+	}
+}
+
+// A resumed machine believes that most of its lease is left. Once the voters have refused that lease, its script must not
+// keep running beside that of the new holder.
+func TestRefusedLeaseKillsHooks(t *testing.T) {
+	for _, running := range []string{"prepare", "release"} {
+		t.Run(running, func(t *testing.T) {
+			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+				_, victim, _ := roles(w)
+				scripts := startHook(w, victim, running)
+				before := len(scripts.log())
+				victim.Pause()
+				w.Within(failover, "another host prepares", func() bool { return len(scripts.log()) > before })
+				victim.Resume()
+				w.Within(state.LAN.Renew, "the resumed host runs no script", func() bool {
+					w.mu.Lock()
+					defer w.mu.Unlock()
+					return len(victim.hooks) == 0
+				})
+				w.HeldWithin(failover + 2*hookDuration)
 			})
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
 	"vipd/cluster/wiring"
 )
@@ -30,6 +31,7 @@ type memberStatus struct {
 	blackholes   int           // how many groups the node remembers as blackholed
 	stopping     bool          // the member is handing over its groups, for example because it leaves the cluster
 	maxLease     time.Duration // the longest lease that the voter may have granted, by its disk and its log
+	hasLease     bool          // the node believes that it has a lease, or a grant from the former voters
 	leaseLeft    time.Duration // of the node's lease, or of its first grant if that ends earlier
 }
 
@@ -61,6 +63,9 @@ func (p *process) setStatus(status memberStatus) {
 	if status.blackholes > p.status.blackholes && !p.dead {
 		p.host.checkBlackholeIsReal()
 	}
+	if p.status.hasLease && !status.hasLease && status.member == p.status.member && !p.dead {
+		p.host.checkHooksAreKilled()
+	}
 	p.status = status
 }
 
@@ -90,6 +95,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		blackholes:   len(report.Blackholed),
 		stopping:     report.Stopping,
 		maxLease:     max(m.Stores.Voter.MaxLease(), view.MaxLeaseInUse()),
+		hasLease:     m.Lease.Status().AcquiredAt != lease.Never || len(m.Gate.Granted()) > 0,
 		leaseLeft:    -m.Lease.SinceLeaseExpiry(),
 	}
 	if deadline := m.Gate.Deadline(); deadline != 0 {

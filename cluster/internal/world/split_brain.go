@@ -2,6 +2,7 @@ package world
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -46,6 +47,21 @@ func (w *World) splitBrain(a, b *Host, ip netip.Addr) {
 			w.splitBrain(a, b, ip)
 		}
 	})
+}
+
+// killTime is how long a script may outlive its daemon's discovery that the lease is lost.
+const killTime = time.Millisecond
+
+// checkHooksAreKilled fails the scenario if a script that relies on the lease keeps running although the daemon knows that
+// the lease is lost. The exception for a resumed machine does not excuse that. The caller holds the world's mu.
+func (h *Host) checkHooksAreKilled() {
+	for _, run := range h.hooks {
+		h.world.after(killTime, func() {
+			if run.leased && slices.Contains(h.hooks, run) && !h.isPaused() {
+				h.world.fail("%s runs a script for %v, although it knows that it has lost its lease", h.Name, run.addresses)
+			}
+		})
+	}
 }
 
 // restoreTime is how long a running daemon may take to restore its fence.
