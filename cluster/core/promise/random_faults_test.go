@@ -4,12 +4,14 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"testing"
 	"time"
 )
 
 var (
 	clusters  = flag.Int("clusters", 20, "the number of clusters for TestRandomFaults")
+	until     = flag.String("until", "", "a pattern for the problem that ends TestRandomFaults; other problems end only their cluster")
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first cluster")
 )
 
@@ -159,6 +161,7 @@ func (h *host) trueTime(t Instant) time.Duration {
 
 // No random sequence of faults causes split brain, and every address has a holder soon after the last fault.
 func TestRandomFaults(t *testing.T) {
+	isWanted := regexp.MustCompile(*until)
 	steps, worst := 0, 0.0
 	for seed := *firstSeed; seed < *firstSeed+uint64(*clusters); seed++ {
 		r := rand.New(rand.NewPCG(seed, 2))
@@ -188,9 +191,14 @@ func TestRandomFaults(t *testing.T) {
 					w.problem = fmt.Sprintf("only %d of %d addresses are held", w.held(), len(w.addresses))
 				}
 			}
-			if w.problem != "" {
+			if w.problem == "" {
+				continue
+			}
+			if isWanted.MatchString(w.problem) {
 				w.fatal(t, seed, w.problem)
 			}
+			t.Errorf("seed %d: %s", seed, w.problem)
+			break
 		}
 		steps += w.steps
 	}

@@ -136,7 +136,9 @@ func TestOmissionsAreCurrent(t *testing.T) {
 
 // checkIsDetected builds the package without the rule, and checks that the omission's test then fails as expected.
 func (o omission) checkIsDetected(t *testing.T) {
-	run := exec.Command(build(t, o.file, o.removeRule(t)), "-test.run", o.test, "-test.failfast", "-everything", "-clusters", "300")
+	// A missing rule can cause several kinds of problem. Which of them random faults hit first depends on the order of maps.
+	run := exec.Command(build(t, o.file, o.removeRule(t)), "-test.run", o.test, "-test.failfast", "-everything",
+		"-clusters", "300", "-until", o.failure.String())
 	out, _ := run.CombinedOutput()
 	if !o.failure.Match(out) {
 		t.Errorf("%s does not fail as expected without this rule:\n%s", o.test, out[max(0, len(out)-1000):])
