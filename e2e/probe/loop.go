@@ -10,9 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stallAfter is how late a round of requests must be to be recorded as a stall.
-const stallAfter = 4 * time.Millisecond
-
 // realtimePriority is higher than that of the daemons, so that a busy daemon cannot delay the probe and fake an outage.
 const realtimePriority = 15
 
@@ -110,13 +107,12 @@ func (l *loop) run(ready chan<- struct{}, stop <-chan struct{}) error {
 	l.main = newPace(now, l.options.Interval, len(l.targets))
 	l.census = newPace(now, l.options.CensusInterval, len(l.targets))
 	tick := l.tick()
-	next, before := now, now
+	next := now
 	for first := true; ; {
 		if now >= next {
-			l.gap(before, now, tick)
+			l.rec.beginRound(time.Unix(0, now), tick)
 			l.receive() // Apply pending announcements first, as a client's kernel would have done by now.
 			l.send(now)
-			before = now
 			// Keep the schedule, but skip the ticks that were missed.
 			next += (now-next)/int64(tick)*int64(tick) + int64(tick)
 			if first || now-l.accounted > int64(100*time.Millisecond) {
@@ -168,16 +164,6 @@ func (l *loop) finish(cpu *cpuClock) {
 	if l.capture != nil {
 		l.rec.update(func(r *Recording) { r.Capture = l.capture.chunks })
 	}
-}
-
-func (l *loop) gap(before, now int64, tick time.Duration) {
-	gap := time.Duration(now - before)
-	l.rec.update(func(r *Recording) {
-		r.Prober.Gap = max(r.Prober.Gap, gap)
-		if gap > tick+stallAfter {
-			r.Prober.Stalls = append(r.Prober.Stalls, Stall{Start: time.Unix(0, before), Duration: gap})
-		}
-	})
 }
 
 func (l *loop) account(cpu *cpuClock) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -95,16 +96,16 @@ func (r *recorder) hand(enc *gob.Encoder, ready, done <-chan struct{}) error {
 	var passed int
 	tick := time.NewTicker(handEvents)
 	defer tick.Stop()
-	var counters time.Time
-	var hosts int
+	var sent Recording // the latest update.Rest that the parent has
 	for last := false; ; {
-		now := time.Now()
-		u := update{Ready: true}
-		u.Events, passed = r.since(passed)
-		// The snapshot is taken after the events, so that it includes every host that they refer to.
-		rest := r.snapshot()
-		if last || len(rest.Hosts) != hosts || now.Sub(counters) >= handCounters {
-			counters, hosts = now, len(rest.Hosts)
+		events, total, rest := r.since(passed)
+		passed = total
+		u := update{Ready: true, Events: events}
+		// The counters can wait, but the parent would misread the events without their hosts and stalls.
+		explainsEvents := len(rest.Hosts) != len(sent.Hosts) || !slices.Equal(rest.Prober.Stalls, sent.Prober.Stalls)
+		countersAreDue := rest.End.Sub(sent.End) >= handCounters
+		if last || explainsEvents || countersAreDue {
+			sent = rest
 			u.Rest = &rest
 		}
 		if len(u.Events) > 0 || u.Rest != nil {

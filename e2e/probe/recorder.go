@@ -11,12 +11,19 @@ import (
 // blockSize is the number of events that are allocated at once, about half a megabyte.
 const blockSize = 20000
 
+// stallAfter is how late a round of requests must be to be recorded as a stall.
+const stallAfter = 4 * time.Millisecond
+
 // recorder accumulates a recording and allows concurrent readers.
 type recorder struct {
 	mu     sync.Mutex
 	rec    Recording
 	blocks [][]Event
 	ended  bool // rec.End is valid
+
+	// The latest round of requests began at roundBegan, and the next one is due a tick later.
+	roundBegan time.Time
+	tick       time.Duration
 
 	// latest holds the send time of the latest request that got a reply, indexed by address and known host. The last
 	// column stands for any host. The values are atomic so that polling readers never block the prober.
@@ -80,20 +87,17 @@ func (r *recorder) merge(u update) {
 	}
 }
 
-// since returns a copy of the events from index n on, and the total number of events.
-func (r *recorder) since(n int) ([]Event, int) {
-	r.mu.Lock()
-	blocks := slices.Clone(r.blocks)
-	r.mu.Unlock()
-	var events []Event
-	total := 0
+// since returns a copy of the events from index n on, the total number of events, and the rest of the recording. All three
+// are from the same instant, because a recording that ends later than its events would show an outage.
+func (r *recorder) since(n int) (events []Event, total int, rest Recording) {
+	rest, blocks := r.parts()
 	for _, b := range blocks {
 		if from := max(n-total, 0); from < len(b) {
 			events = append(events, b[from:]...)
 		}
 		total += len(b)
 	}
-	return events, total
+	return events, total, rest
 }
 
 // host returns the index of the host with a MAC address. An unknown host is added, named after the address.
@@ -124,17 +128,33 @@ func (r *recorder) update(fn func(*Recording)) {
 	fn(&r.rec)
 }
 
+// beginRound records that a round of requests begins now, and that the next one is due a tick later.
+func (r *recorder) beginRound(now time.Time, tick time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.addGap(&r.rec.Prober, now)
+	r.roundBegan = now
+	r.tick = tick
+}
+
+// addGap records in p that no round of requests has begun between the latest one and now. The caller must hold r.mu.
+func (r *recorder) addGap(p *Prober, now time.Time) {
+	if r.roundBegan.IsZero() {
+		return
+	}
+	gap := now.Sub(r.roundBegan)
+	p.Gap = max(p.Gap, gap)
+	if gap > r.tick+stallAfter {
+		p.Stalls = append(p.Stalls, Stall{Start: r.roundBegan, Duration: gap})
+	}
+}
+
 // end sets the end time of the recording.
 func (r *recorder) end() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rec.End, r.ended = time.Now(), true
-}
-
-// snapshot returns a copy of the recording without its events.
-func (r *recorder) snapshot() Recording {
-	rec, _ := r.parts()
-	return rec
+	r.addGap(&r.rec.Prober, r.rec.End)
 }
 
 // parts returns a copy of the recording without its events, and the events in immutable blocks. It copies only slice
@@ -148,6 +168,8 @@ func (r *recorder) parts() (Recording, [][]Event) {
 	rec.Prober.Stalls = slices.Clone(rec.Prober.Stalls)
 	if !r.ended {
 		rec.End = time.Now()
+		// A stall that is still going on would otherwise look like an outage.
+		r.addGap(&rec.Prober, rec.End)
 	}
 	return rec, slices.Clone(r.blocks)
 }
