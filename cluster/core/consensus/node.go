@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -78,6 +79,9 @@ type Node struct {
 	log        *trackedLog
 	transport  *transport
 	goroutines sync.WaitGroup
+
+	// confirmedIndex is the index that ApplyCommitted was given last. Raft's own commit index is 0 until it hears from a leader.
+	confirmedIndex atomic.Uint64
 }
 
 // New returns a Node for the given stores. It starts nothing.
@@ -224,13 +228,13 @@ func (n *Node) DiskErr() error { return n.options.Disk.Err() }
 // LastPersisted returns the position of the last entry on this node's disk, and the current term.
 func (n *Node) LastPersisted() LogPosition { return n.log.lastPersisted() }
 
-// Committed returns the position of the last entry that Raft knows to be committed, or zero.
+// Committed returns the position of the last entry that this node knows to be committed, or zero.
 func (n *Node) Committed() LogPosition {
 	r := n.raft()
 	if r == nil {
 		return LogPosition{}
 	}
-	return n.PositionOf(r.CommitIndex())
+	return n.PositionOf(max(r.CommitIndex(), n.confirmedIndex.Load()))
 }
 
 // PositionOf returns the position of the entry with an index, or zero if the log does not have it.
@@ -257,6 +261,7 @@ func (n *Node) ApplyCommitted(index uint64) error {
 	if err != nil {
 		return err
 	}
+	n.confirmedIndex.Store(index)
 	n.fsm.publish(s)
 	return nil
 }

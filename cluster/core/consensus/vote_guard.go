@@ -26,6 +26,7 @@ type VoteGuard struct {
 	verified   bool        // the peers have responded or timed out
 	complete   bool        // enough voters responded that remembered covers everything this disk ever had
 	remembered LogPosition // the most that this disk had, or may have had, according to the peers
+	committed  LogPosition // the newest entry that a peer knew to be committed
 	rollback   error       // non-nil while the disk lacks something that it once had
 	replaced   bool        // the state at stateIndex has no member with this name and data directory
 	stateIndex uint64
@@ -37,6 +38,7 @@ type VoteGuard struct {
 func (g *VoteGuard) Compare(dataDirID string, reported, committed LogPosition) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.committed = Newest(g.committed, committed)
 	g.remembered = Newest(Newest(g.remembered, committed), reported)
 	if dataDirID == g.dataDirID && g.atOpen.HasLost(reported) {
 		g.rollback = rollbackError(g.atOpen, reported)
@@ -109,8 +111,11 @@ func (g *VoteGuard) MayPromise() bool { return g.isIntactMember() && g.RolledBac
 
 // MayVote reports whether this node may vote for a candidate, which may be itself.
 //
-// After a rollback it may vote only for a candidate that has everything this disk ever had, in a term in which this
-// node cannot have voted before. That exception is needed because a cluster of two voters needs both votes.
+// The candidate must have every entry that a peer has called committed. Raft elects no other candidate anyway, unless a
+// voter's disk was rolled back without anyone noticing (Raft paper, section 5.4.3).
+//
+// After a rollback the node may vote only for a candidate that has everything this disk ever had, in a term in which
+// this node cannot have voted before. That exception is needed because a cluster of two voters needs both votes.
 func (g *VoteGuard) MayVote(candidate LogPosition) bool {
 	if !g.isIntactMember() {
 		return false
@@ -118,6 +123,9 @@ func (g *VoteGuard) MayVote(candidate LogPosition) bool {
 	_ = g.RolledBack() // clears g.rollback if the node has caught up
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.committed.IsNewer(candidate) {
+		return false
+	}
 	if g.rollback == nil {
 		return g.verified
 	}

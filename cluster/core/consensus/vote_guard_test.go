@@ -48,6 +48,15 @@ func TestVoteGuard(t *testing.T) {
 			rolledBack(r)
 			r.Compare("", LogPosition{}, LogPosition{Term: 5, Index: 51})
 		}, nil, false, false},
+		"no rollback is known, but the candidate lacks a committed entry": {func(r *VoteGuard) {
+			verified(r)
+			r.Compare("", LogPosition{}, LogPosition{Term: 5, Index: 51})
+			r.Compare("", LogPosition{}, LogPosition{})
+		}, nil, false, true},
+		"candidate has every committed entry": {func(r *VoteGuard) {
+			verified(r)
+			r.Compare("", LogPosition{}, LogPosition{Term: 5, Index: 50})
+		}, nil, true, true},
 		"candidate lacks a lost entry": {rolledBack, func(c *LogPosition) { c.Index-- }, false, false},
 		"shorter log of a later term": {rolledBack, func(c *LogPosition) {
 			c.Term = 6

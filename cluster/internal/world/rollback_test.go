@@ -222,6 +222,67 @@ func TestForgottenVote(t *testing.T) {
 	})
 }
 
+// A voter is rolled back to before a demotion that the demoted node has missed, so these two are a quorum of the voters that
+// they know. The third node has restarted and remembers nothing about the disk, but knows that the demotion is committed.
+func TestRollbackKeepsWhatAPeerKnowsToBeCommitted(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, upToDate, demoted := roles(w)
+		backup := leader.Snapshot()
+		demoted.PowerOff()
+		mustCall(leader, api.RoleRequest{Node: demoted.Name, Role: "learner"})
+		w.Sleep(5 * time.Second)
+
+		// The new process learns of the commit from its query at startup, but receives no report about the leader's disk.
+		upToDate.Kill()
+		unblock := w.BlockUDP(upToDate)
+		upToDate.Start()
+		w.Sleep(10 * time.Millisecond)
+		leader.RollBack(backup)
+		unblock()
+		demoted.Start()
+
+		// The third node responds to the queries at startup, and then misses the first elections.
+		w.Sleep(500 * time.Millisecond)
+		repair := w.Isolate(upToDate)
+		w.Sleep(10 * time.Second)
+		if elected := w.Leader(); elected != nil {
+			w.Fail("%s was elected without the committed demotion", elected.Name)
+		}
+		repair()
+		w.Settle()
+		w.SameState()
+	})
+}
+
+// If the third node cannot be queried, the other two elect a leader and the demotion is lost. They still learn of it from the
+// responses to their lease renewals, and then wait for voters that their log never names. storage/README.md has the remedy.
+func TestRestartsRepairALostChangeOfTheVoters(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
+		leader, upToDate, demoted := roles(w)
+		backup := leader.Snapshot()
+		demoted.PowerOff()
+		mustCall(leader, api.RoleRequest{Node: demoted.Name, Role: "learner"})
+		w.Sleep(5 * time.Second)
+
+		repair := w.BlockTCP(upToDate)
+		leader.RollBack(backup)
+		demoted.Start()
+		w.Sleep(15 * time.Second)
+		repair()
+		w.Sleep(30 * time.Second)
+		if holder := w.Holder("g1"); holder != nil {
+			w.Fail("%s serves the group, so this scenario no longer needs the remedy", holder.Name)
+		}
+
+		for _, h := range w.Hosts() {
+			h.Stop()
+			h.Start()
+		}
+		w.Settle()
+	})
+}
+
 // A voter is rolled back to before two promotions, and reaches only a voter that has missed both. The two are a quorum
 // of the configuration that they know, but must not take the group from its holder.
 func TestRollbackPastTwoVoterChanges(t *testing.T) {

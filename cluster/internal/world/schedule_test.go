@@ -9,7 +9,10 @@ import (
 
 // fixedSeeds are played on every change. The first ones cover every size of cluster, with and without checks. The others
 // have each found a bug.
-var fixedSeeds = []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 3129, 10137, 105012, 700127, 900381, 940187, 2700167}
+var fixedSeeds = []uint64{
+	1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12,
+	3129, 10137, 105012, 700127, 900381, 940187, 2700167, 12730024,
+}
 
 // All three guarantees hold under random faults and commands, and the cluster recovers when the faults end.
 //
