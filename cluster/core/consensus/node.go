@@ -80,8 +80,8 @@ type Node struct {
 	transport  *transport
 	goroutines sync.WaitGroup
 
-	// confirmedIndex is the index that ApplyCommitted was given last. Raft's own commit index is 0 until it hears from a leader.
-	confirmedIndex atomic.Uint64
+	// confirmed is the entry that ApplyCommitted was given last, or nil. Raft knows of no commit until it hears from a leader.
+	confirmed atomic.Pointer[LogPosition]
 }
 
 // New returns a Node for the given stores. It starts nothing.
@@ -234,7 +234,11 @@ func (n *Node) Committed() LogPosition {
 	if r == nil {
 		return LogPosition{}
 	}
-	return n.PositionOf(max(r.CommitIndex(), n.confirmedIndex.Load()))
+	index := r.CommitIndex()
+	if confirmed := n.confirmed.Load(); confirmed != nil && confirmed.Index > index {
+		return *confirmed
+	}
+	return n.PositionOf(index)
 }
 
 // PositionOf returns the position of the entry with an index, or zero if the log does not have it.
@@ -261,7 +265,7 @@ func (n *Node) ApplyCommitted(index uint64) error {
 	if err != nil {
 		return err
 	}
-	n.confirmedIndex.Store(index)
+	n.confirmed.Store(new(n.PositionOf(index)))
 	n.fsm.publish(s)
 	return nil
 }

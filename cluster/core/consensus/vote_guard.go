@@ -133,6 +133,13 @@ func (g *VoteGuard) MayVote(candidate LogPosition) bool {
 	return g.complete && freshTerm && !g.remembered.IsNewer(candidate)
 }
 
+// RequiredEntry returns the newest entry that a peer has called committed, or zero. MayVote refuses candidates without it.
+func (g *VoteGuard) RequiredEntry() LogPosition {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.committed
+}
+
 // IsAdmitted reports whether this node's log has a member with its name and data directory. It is false on a node that is
 // joining, until that node has received its own admission.
 func (g *VoteGuard) IsAdmitted() bool {

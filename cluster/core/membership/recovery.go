@@ -27,11 +27,12 @@ type RecoveryPart struct {
 // RecoveryMember is a member as seen by the node that runs the recovery.
 type RecoveryMember struct {
 	RecoveryPart
-	Leader     string   // see RecoveryStatus
-	Voters     []string // see RecoveryStatus
-	CannotVote bool     // see RecoveryStatus
-	Successor  string   // the ID of the later generation that the member belongs to, if any
-	Problem    string   // why a reachable member gave no status
+	Leader     string                // see RecoveryStatus
+	Voters     []string              // see RecoveryStatus
+	CannotVote bool                  // see RecoveryStatus
+	Required   consensus.LogPosition // see RecoveryStatus
+	Successor  string                // the ID of the later generation that the member belongs to, if any
+	Problem    string                // why a reachable member gave no status
 }
 
 func (m *RecoveryMember) setStatus(s RecoveryStatus) {
@@ -41,6 +42,7 @@ func (m *RecoveryMember) setStatus(s RecoveryStatus) {
 	m.Leader = s.Leader
 	m.Voters = s.Voters
 	m.CannotVote = s.CannotVote
+	m.Required = s.Required
 }
 
 func (m *RecoveryMember) position() consensus.LogPosition {
@@ -51,7 +53,8 @@ func (m *RecoveryMember) position() consensus.LogPosition {
 func (m *RecoveryMember) wouldVoteFor(candidate RecoveryMember) bool {
 	isAble := m.Reachable && !m.CannotVote
 	isUpToDate := !m.position().IsNewer(candidate.position())
-	return isAble && isUpToDate
+	hasRequiredEntry := !m.Required.IsNewer(candidate.position())
+	return isAble && isUpToDate && hasRequiredEntry
 }
 
 // RecoverySituation is the input of DecideRecovery.

@@ -28,6 +28,8 @@ type RecoveryStatus struct {
 	Voters []string `json:"voters,omitempty"`
 	// CannotVote is set if the member's disk was rolled back or has failed.
 	CannotVote bool `json:"cannot_vote,omitempty"`
+	// Required is a committed entry that a candidate needs for the member's vote, even if the member lacks that entry.
+	Required consensus.LogPosition `json:"required,omitzero"`
 }
 
 // RecoveryStatusOf returns the status of a running node.
@@ -38,6 +40,7 @@ func RecoveryStatusOf(raft *consensus.Node) RecoveryStatus {
 		Index:      last.Index,
 		Voters:     raft.VoterNames(),
 		CannotVote: raft.RolledBack() != nil || raft.DiskErr() != nil,
+		Required:   raft.RequiredEntry(),
 	}
 	if raft.HasLeader() {
 		status.Leader, _ = raft.Leader()

@@ -222,28 +222,32 @@ func TestForgottenVote(t *testing.T) {
 	})
 }
 
-// A voter is rolled back to before a demotion that the demoted node has missed, so these two are a quorum of the voters that
-// they know. The third node has restarted and remembers nothing about the disk, but knows that the demotion is committed.
+// rollBackPastADemotion rolls a voter back to before a demotion that the demoted node has missed, so these two are a quorum of
+// the voters that they know. The result is the third node. It has restarted and remembers nothing about the disk, but has told
+// the others that the demotion is committed.
+func rollBackPastADemotion(w *World) (upToDate *Host) {
+	leader, upToDate, demoted := roles(w)
+	backup := leader.Snapshot()
+	demoted.PowerOff()
+	mustCall(leader, api.RoleRequest{Node: demoted.Name, Role: "learner"})
+	w.Sleep(5 * time.Second)
+
+	// The new process learns of the commit from its query at startup, but receives no report about the leader's disk.
+	upToDate.Kill()
+	unblock := w.BlockUDP(upToDate)
+	upToDate.Start()
+	w.Sleep(10 * time.Millisecond)
+	leader.RollBack(backup)
+	unblock()
+	demoted.Start()
+	w.Sleep(500 * time.Millisecond) // until the queries at startup are done
+	return upToDate
+}
+
+// The two nodes that lack a committed demotion wait for the third, although no node has noticed the rollback.
 func TestRollbackKeepsWhatAPeerKnowsToBeCommitted(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		leader, upToDate, demoted := roles(w)
-		backup := leader.Snapshot()
-		demoted.PowerOff()
-		mustCall(leader, api.RoleRequest{Node: demoted.Name, Role: "learner"})
-		w.Sleep(5 * time.Second)
-
-		// The new process learns of the commit from its query at startup, but receives no report about the leader's disk.
-		upToDate.Kill()
-		unblock := w.BlockUDP(upToDate)
-		upToDate.Start()
-		w.Sleep(10 * time.Millisecond)
-		leader.RollBack(backup)
-		unblock()
-		demoted.Start()
-
-		// The third node responds to the queries at startup, and then misses the first elections.
-		w.Sleep(500 * time.Millisecond)
-		repair := w.Isolate(upToDate)
+		repair := w.Isolate(rollBackPastADemotion(w))
 		w.Sleep(10 * time.Second)
 		if elected := w.Leader(); elected != nil {
 			w.Fail("%s was elected without the committed demotion", elected.Name)
@@ -251,6 +255,18 @@ func TestRollbackKeepsWhatAPeerKnowsToBeCommitted(t *testing.T) {
 		repair()
 		w.Settle()
 		w.SameState()
+	})
+}
+
+// If the third node is lost for good, `vipctl recover` must not claim that the other two can elect a leader.
+func TestRecoverWhenOnlyALostNodeHasACommittedEntry(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		survivor := w.Leader()
+		lost := rollBackPastADemotion(w)
+		lost.PowerOff()
+		w.Sleep(10 * time.Second)
+		mustCall(survivor, api.RecoverRequest{Yes: true, Lost: []string{lost.Name}, DownFor: time.Minute})
+		w.Settle()
 	})
 }
 
