@@ -176,10 +176,12 @@ func TestABurstIsOneDecision(t *testing.T) {
 	}
 	clustertest.Commit(t, a, clustertest.Groups(list...))
 	clustertest.Commit(t, a, clustertest.Give(a.View(), "b", names(list)...))
+	// The fault precedes the first step. Otherwise the scheduler could put a in line, and would then leave the groups to
+	// that node for orphanGrace, which never ends on the test's clock.
 	nodes := &carrierLossNodes{groups: list}
+	nodes.Store(true)
 	c, _ := newTestScheduler(a, nodes)
 	clustertest.Runs(t, c.Run)
-	nodes.Store(true)
 	for i := range 1000 {
 		parttest.Deliver(t, c.Health, "b", health.Report{
 			Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)},
