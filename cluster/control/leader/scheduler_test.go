@@ -176,8 +176,8 @@ func TestABurstIsOneDecision(t *testing.T) {
 	}
 	clustertest.Commit(t, a, clustertest.Groups(list...))
 	clustertest.Commit(t, a, clustertest.Give(a.View(), "b", names(list)...))
-	// The fault precedes the first step. Otherwise the scheduler could put a in line, and would then leave the groups to
-	// that node for orphanGrace, which never ends on the test's clock.
+	// The fault precedes the first step. Otherwise the scheduler could put node a in line, and would then leave the groups
+	// to that node for orphanGrace, which never ends on the test's clock.
 	nodes := &carrierLossNodes{groups: list}
 	nodes.Store(true)
 	c, _ := newTestScheduler(a, nodes)

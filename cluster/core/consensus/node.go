@@ -80,7 +80,8 @@ type Node struct {
 	transport  *transport
 	goroutines sync.WaitGroup
 
-	// confirmed is the entry that ApplyCommitted was given last, or nil. Raft knows of no commit until it hears from a leader.
+	// confirmed is the entry that ApplyCommitted was given last, or nil. Raft forgets its commit index in a restart, and
+	// learns it again only from a leader.
 	confirmed atomic.Pointer[LogPosition]
 }
 

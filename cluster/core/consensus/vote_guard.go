@@ -26,7 +26,7 @@ type VoteGuard struct {
 	verified   bool        // the peers have responded or timed out
 	complete   bool        // enough voters responded that remembered covers everything this disk ever had
 	remembered LogPosition // the most that this disk had, or may have had, according to the peers
-	committed  LogPosition // the newest entry that a peer knew to be committed
+	required   LogPosition // the newest entry that a peer knew to be committed
 	rollback   error       // non-nil while the disk lacks something that it once had
 	replaced   bool        // the state at stateIndex has no member with this name and data directory
 	stateIndex uint64
@@ -38,7 +38,7 @@ type VoteGuard struct {
 func (g *VoteGuard) Compare(dataDirID string, reported, committed LogPosition) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.committed = Newest(g.committed, committed)
+	g.required = Newest(g.required, committed)
 	g.remembered = Newest(Newest(g.remembered, committed), reported)
 	if dataDirID == g.dataDirID && g.atOpen.HasLost(reported) {
 		g.rollback = rollbackError(g.atOpen, reported)
@@ -115,7 +115,7 @@ func (g *VoteGuard) MayPromise() bool { return g.isIntactMember() && g.RolledBac
 // voter's disk was rolled back without anyone noticing (Raft paper, section 5.4.3).
 //
 // After a rollback the node may vote only for a candidate that has everything this disk ever had, in a term in which
-// this node cannot have voted before. That exception is needed because a cluster of two voters needs both votes.
+// this node cannot have voted before. The node cannot simply abstain, because a cluster of two voters needs both votes.
 func (g *VoteGuard) MayVote(candidate LogPosition) bool {
 	if !g.isIntactMember() {
 		return false
@@ -123,7 +123,7 @@ func (g *VoteGuard) MayVote(candidate LogPosition) bool {
 	_ = g.RolledBack() // clears g.rollback if the node has caught up
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.committed.IsNewer(candidate) {
+	if g.required.IsNewer(candidate) {
 		return false
 	}
 	if g.rollback == nil {
@@ -137,7 +137,7 @@ func (g *VoteGuard) MayVote(candidate LogPosition) bool {
 func (g *VoteGuard) RequiredEntry() LogPosition {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.committed
+	return g.required
 }
 
 // IsAdmitted reports whether this node's log has a member with its name and data directory. It is false on a node that is

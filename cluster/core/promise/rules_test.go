@@ -136,7 +136,8 @@ func TestOmissionsAreCurrent(t *testing.T) {
 
 // checkIsDetected builds the package without the rule, and checks that the omission's test then fails as expected.
 func (o omission) checkIsDetected(t *testing.T) {
-	// A missing rule can cause several kinds of problem. Which of them random faults hit first depends on the order of maps.
+	// A missing rule can cause several kinds of problem. Which of them random faults hit first depends on the random
+	// order in which Go iterates over maps.
 	run := exec.Command(build(t, o.file, o.removeRule(t)), "-test.run", o.test, "-test.failfast", "-everything",
 		"-clusters", "300", "-until", o.failure.String())
 	out, _ := run.CombinedOutput()

@@ -39,8 +39,8 @@ func addHooks(w *World) *hooks {
 	return s
 }
 
-// startHook adds the scripts and begins a move of g1. It returns while h is running the script with a name, which is
-// "prepare" or "release".
+// startHook adds the scripts and begins a move of g1. It returns while h is running the named script, "prepare" or
+// "release".
 func startHook(w *World, h *Host, name string) *hooks {
 	other := w.Hosts(h)[0]
 	from, to := h, other

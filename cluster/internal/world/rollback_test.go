@@ -222,15 +222,21 @@ func TestForgottenVote(t *testing.T) {
 	})
 }
 
-// rollBackPastADemotion rolls a voter back to before a demotion that the demoted node has missed, so these two are a quorum of
-// the voters that they know. The result is the third node. It has restarted and remembers nothing about the disk, but has told
-// the others that the demotion is committed.
+// powerOffAndDemote demotes a voter without its knowledge. The result is a backup of the leader from before the demotion.
+func powerOffAndDemote(w *World, leader, voter *Host) Snapshot {
+	backup := leader.Snapshot()
+	voter.PowerOff()
+	mustCall(leader, api.RoleRequest{Node: voter.Name, Role: "learner"})
+	w.Sleep(5 * time.Second)
+	return backup
+}
+
+// rollBackPastADemotion rolls the leader of three voters back to before a demotion that the demoted node has missed, so these
+// two are a quorum of the voters that they know. The result is the only node that still has the demotion. That node has
+// restarted and remembers nothing about the leader's disk, but has told the others that the demotion is committed.
 func rollBackPastADemotion(w *World) (upToDate *Host) {
 	leader, upToDate, demoted := roles(w)
-	backup := leader.Snapshot()
-	demoted.PowerOff()
-	mustCall(leader, api.RoleRequest{Node: demoted.Name, Role: "learner"})
-	w.Sleep(5 * time.Second)
+	backup := powerOffAndDemote(w, leader, demoted)
 
 	// The new process learns of the commit from its query at startup, but receives no report about the leader's disk.
 	upToDate.Kill()
@@ -244,7 +250,7 @@ func rollBackPastADemotion(w *World) (upToDate *Host) {
 	return upToDate
 }
 
-// The two nodes that lack a committed demotion wait for the third, although no node has noticed the rollback.
+// After a rollback that no node has noticed, two of three nodes lack a committed demotion. They wait for the node that has it.
 func TestRollbackKeepsWhatAPeerKnowsToBeCommitted(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		repair := w.Isolate(rollBackPastADemotion(w))
@@ -258,7 +264,8 @@ func TestRollbackKeepsWhatAPeerKnowsToBeCommitted(t *testing.T) {
 	})
 }
 
-// If the third node is lost for good, `vipctl recover` must not claim that the other two can elect a leader.
+// After a rollback, only one of three nodes has a committed demotion, and that node is lost for good. `vipctl recover` must
+// not claim that the other two can elect a leader.
 func TestRecoverWhenOnlyALostNodeHasACommittedEntry(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		survivor := w.Leader()
@@ -270,16 +277,14 @@ func TestRecoverWhenOnlyALostNodeHasACommittedEntry(t *testing.T) {
 	})
 }
 
-// If the third node cannot be queried, the other two elect a leader and the demotion is lost. They still learn of it from the
-// responses to their lease renewals, and then wait for voters that their log never names. storage/README.md has the remedy.
+// After a rollback, only one of three nodes has a committed demotion, and that node cannot be queried. The other two elect a
+// leader, so the demotion is lost. They still learn of it from the responses to their lease renewals, and then wait for voters
+// that their log never names. storage/README.md has the remedy.
 func TestRestartsRepairALostChangeOfTheVoters(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		w.judgeOnlySafety()
 		leader, upToDate, demoted := roles(w)
-		backup := leader.Snapshot()
-		demoted.PowerOff()
-		mustCall(leader, api.RoleRequest{Node: demoted.Name, Role: "learner"})
-		w.Sleep(5 * time.Second)
+		backup := powerOffAndDemote(w, leader, demoted)
 
 		repair := w.BlockTCP(upToDate)
 		leader.RollBack(backup)
