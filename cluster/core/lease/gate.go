@@ -340,7 +340,7 @@ func (g *Gate) Pass(want []netip.Addr) (added []netip.Addr, ok bool) {
 
 	unwanted := maps.Clone(g.passing)
 	for _, ip := range want {
-		if _, isRevoked := g.revoked[ip]; g.isPermitted(ip) && !isRevoked {
+		if g.mayKeepPassing(ip) {
 			delete(unwanted, ip)
 		}
 	}
@@ -376,6 +376,12 @@ func (g *Gate) isPermitted(ip netip.Addr) bool {
 	}
 	_, isGranted := g.granted[ip]
 	return isGranted
+}
+
+// mayKeepPassing reports whether ip is in the set and does not have to be blocked. The caller holds mu.
+func (g *Gate) mayKeepPassing(ip netip.Addr) bool {
+	_, isRevoked := g.revoked[ip]
+	return g.passing[ip] && g.isPermitted(ip) && !isRevoked
 }
 
 // unlocked runs a transaction with mu released. The caller holds transaction and mu.
@@ -580,6 +586,17 @@ func (g *Gate) permitted(addresses []vip.Address) []vip.Address {
 	return slices.DeleteFunc(slices.Clone(addresses), func(a vip.Address) bool { return !g.isPermitted(a.Prefix.Addr()) })
 }
 
+// safeOnHost returns those of addresses that the host may have even if the fence is missing. There are none while the Gate is
+// overdue, because the helper process may have removed the addresses already and would not do so again.
+func (g *Gate) safeOnHost(addresses []vip.Address) []vip.Address {
+	if g.Overdue() {
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(addresses), func(a vip.Address) bool { return !g.mayKeepPassing(a.Prefix.Addr()) })
+}
+
 // Serves reports whether ip is permitted and passes the fence right now.
 func (g *Gate) Serves(ip netip.Addr) bool {
 	g.mu.Lock()
@@ -683,7 +700,7 @@ func (g *Gate) restore() error {
 	var serving, others []netip.Addr
 	hasLease := g.clock.Now().Before(g.fenceDeadline())
 	for ip := range g.passing {
-		if _, isRevoked := g.revoked[ip]; hasLease && g.isPermitted(ip) && !isRevoked {
+		if hasLease && g.mayKeepPassing(ip) {
 			serving = append(serving, ip)
 		} else {
 			others = append(others, ip)

@@ -295,18 +295,29 @@ func (s *Server) withheld() map[netip.Addr]bool {
 	return s.unguarded.pending(s.options.Clock.Now(), guardedByAll)
 }
 
-// update gives the host the wanted addresses and no others. If the gate refuses, update only removes addresses.
-func (s *Server) update(wanted []vip.Address) Update {
+// passGate makes the fence pass the wanted addresses. allowed is what the host may have now, which includes no new address
+// if the gate has refused. opened lists the addresses that did not pass before. ok reports that all wanted addresses pass.
+func (s *Server) passGate(wanted []vip.Address) (allowed []vip.Address, opened []netip.Addr, ok bool) {
 	gate := s.options.Host.Gate
-	if len(wanted) > 0 && gate.Overdue() {
+	opened, ok = gate.Pass(vip.IPs(wanted))
+	// The permissions are checked again, because Pass may have waited for a firewall reload that has outlasted the lease and
+	// removed the fence.
+	allowed = gate.safeOnHost(wanted)
+	if !ok {
+		allowed = subtract(allowed, subtract(allowed, s.served))
+	}
+	return allowed, opened, ok && len(allowed) == len(wanted)
+}
+
+// update gives the host those of the wanted addresses that the gate allows, and no others. An update that wants any address
+// changes nothing if it begins while the gate is overdue.
+func (s *Server) update(wanted []vip.Address) Update {
+	if len(wanted) > 0 && s.options.Host.Gate.Overdue() {
 		// The helper process has removed the addresses. They must not come back before the next renewal, because the fence
 		// may be missing.
 		return Update{Outcome: vip.Outcome{Present: s.lastPresent}}
 	}
-	opened, gateOK := gate.Pass(vip.IPs(wanted))
-	if !gateOK {
-		wanted = subtract(wanted, subtract(wanted, s.served))
-	}
+	wanted, opened, gateOK := s.passGate(wanted)
 	s.served = wanted
 	leaving := subtract(s.OnHost(), wanted)
 	s.options.Announcer.Stop(vip.IPs(leaving))

@@ -104,7 +104,7 @@ func (h *Host) ReloadFirewall(d time.Duration) {
 	defer w.mu.Unlock()
 	w.sampleFaults()
 	h.reloads--
-	h.flushedAt = time.Now()
+	h.recordFlush()
 	w.change(h, func() { h.fence = nil })
 	h.reloaded.Broadcast()
 	for wake := range h.fenceWatchers {

@@ -46,9 +46,9 @@ type Host struct {
 	fenceWatchers map[chan<- struct{}]bool
 	reloads       int // how many firewall reloads are holding the nftables lock
 	reloaded      *sync.Cond
-	flushedAt     time.Time
-	process       *process // nil if no daemon is running
-	newest        *process // the process that was started last
+	exposedUntil  map[netip.Addr]time.Time // until when the last flush of the firewall excuses split brain
+	process       *process                 // nil if no daemon is running
+	newest        *process                 // the process that was started last
 	faults        hostHistory
 	lostData      bool     // the disk has been rolled back or damaged, and the node has not rejoined yet
 	backup        Snapshot // an earlier state of the disk, for random schedules

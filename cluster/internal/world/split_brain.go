@@ -34,9 +34,10 @@ func (w *World) change(h *Host, do func()) {
 // prepare or release script. The caller holds mu.
 //
 // There are two exceptions. A machine that has just been resumed may use the rest of its lease, because its clock stood
-// still and cannot tell that the lease has expired. And nothing blocks an address right after a firewall was flushed.
+// still and cannot tell that the lease has expired. And right after a firewall was flushed, nothing blocks the addresses that
+// the host had at that moment.
 func (w *World) splitBrain(a, b *Host, ip netip.Addr) {
-	grace := time.Until(latest(a.resumed.Add(w.maxLease), b.resumed.Add(w.maxLease), a.unfencedUntil(), b.unfencedUntil()))
+	grace := time.Until(latest(a.resumed.Add(w.maxLease), b.resumed.Add(w.maxLease), a.exposedUntil[ip], b.exposedUntil[ip]))
 	if grace <= 0 {
 		w.fail("split brain: %s and %s serve %s or run its hooks", a.Name, b.Name, ip)
 		return
@@ -67,8 +68,14 @@ func (h *Host) checkHooksAreKilled() {
 // restoreTime is how long a running daemon may take to restore its fence.
 const restoreTime = 10 * time.Millisecond
 
-// unfencedUntil returns until when a flushed firewall may let a host serve an address without a lease.
-func (h *Host) unfencedUntil() time.Time { return h.flushedAt.Add(restoreTime) }
+// recordFlush tolerates split brain on the host's current addresses until restoreTime has passed. An address that the daemon
+// adds later needs a lease, with or without a fence. The caller holds the world's mu.
+func (h *Host) recordFlush() {
+	h.exposedUntil = map[netip.Addr]time.Time{}
+	for _, address := range h.addresses {
+		h.exposedUntil[address.Prefix.Addr()] = time.Now().Add(restoreTime)
+	}
+}
 
 // eachAddress returns the result of test for the address of each group.
 func (w *World) eachAddress(test func(netip.Addr) bool) []bool {

@@ -1,0 +1,61 @@
+package world
+
+import (
+	"testing"
+	"time"
+
+	"vipd/cluster/api"
+)
+
+// stallHandover gives both groups to one host, which then reloads its firewall for d. A move of g2 makes the daemon on that
+// host wait for the reload, in a transaction that will find the fence gone. reloaded is closed at the end of the reload.
+func stallHandover(w *World, d time.Duration) (holder *Host, reloaded <-chan struct{}) {
+	leader, holder, _ := roles(w)
+	w.Move("g2", holder)
+	w.Sleep(2 * time.Second)
+	reloaded = w.inBackground(func() { holder.ReloadFirewall(d) })
+	w.inBackground(func() { try(leader, api.MoveRequest{Group: "g2", Node: leader.Name}) })
+	w.Sleep(100 * time.Millisecond)
+	return holder, reloaded
+}
+
+// A holder loses its lease while it waits for a firewall reload. Afterwards it must not re-add the addresses that it wanted
+// before the wait, because another host serves them and no fence blocks them.
+func TestLeaseEndsDuringAFirewallReload(t *testing.T) {
+	for seed := range uint64(4) {
+		Play(t, Setup{Hosts: 3, Groups: 2, Seed: seed + 1}, func(w *World) {
+			holder, reloaded := stallHandover(w, 3*time.Second)
+			repair := w.Isolate(holder)
+			<-reloaded
+			w.Sleep(time.Second)
+			repair()
+			w.Settle()
+		})
+	}
+}
+
+// While the handover of one group waits for a firewall reload, a holder whose lease continues keeps its other group.
+func TestStalledHandoverInterruptsNoOtherGroup(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
+		holder, _ := stallHandover(w, 3*time.Second)
+		w.stays("g1", holder, 5*time.Second)
+		w.Settle()
+	})
+}
+
+// The whole cluster loses its quorum and regains it while the holder waits for a firewall reload. The outage must end once:
+// an address that the holder added before restoring the fence would be interrupted again.
+func TestQuorumReturnsDuringAFirewallReload(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
+		holder, reloaded := stallHandover(w, 8*time.Second)
+		repairHolder := w.Isolate(holder)
+		repairOther := w.Isolate(w.Hosts(holder)[0])
+		w.Sleep(grantExpiry)
+		repairHolder()
+		w.Sleep(time.Second)
+		repairOther()
+		<-reloaded
+		w.HeldWithin(handoverTime)
+		w.stays("g1", holder, time.Second)
+	})
+}
