@@ -41,6 +41,9 @@ type Grant struct {
 type Gate struct {
 	// Changed is notified when the granted addresses change or the fence needs attention from Pass or Restore.
 	Changed loop.Topic
+	// blocked is notified when addresses have left the set or the fence was shut. Only the Server needs to know that, so that
+	// it can remove them from the host.
+	blocked loop.Topic
 
 	clock  platform.Clock
 	log    *slog.Logger
@@ -186,12 +189,12 @@ func (g *Gate) drops(ip netip.Addr) bool {
 // new session with the voters.
 func (g *Gate) needsNoGrant(ip netip.Addr) bool { return g.drops(ip) || g.Permits(ip, true) }
 
-// leaks reports whether ip has been revoked but still passes a working fence.
+// leaks reports whether ip has been revoked but may still pass the fence, now or when a broken fence has been restored.
 func (g *Gate) leaks(ip netip.Addr) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	_, isRevoked := g.revoked[ip]
-	return isRevoked && g.open
+	return isRevoked && (g.open || g.broken || g.restoring)
 }
 
 // markUsed records that ips are not vacant.
@@ -238,6 +241,7 @@ func (g *Gate) Shut() {
 	g.leaseUntil = 0
 	g.unleasedUntil = 0
 	g.arm()
+	g.blocked.Notify() // arm sends no notification if the fence was already shut or broken.
 }
 
 // permittedUntil returns until when this host may serve any address. The caller holds mu.
@@ -326,6 +330,7 @@ func (g *Gate) shut() {
 	if err := g.fence.Shut(); err != nil {
 		g.markBroken(err)
 	}
+	g.blocked.Notify()
 }
 
 // The holder's side: what the host wants to serve.
@@ -378,7 +383,7 @@ func (g *Gate) isPermitted(ip netip.Addr) bool {
 	return isGranted
 }
 
-// mayKeepPassing reports whether ip is in the set and does not have to be blocked. The caller holds mu.
+// mayKeepPassing reports whether ip may be in the set and does not have to be blocked. The caller holds mu.
 func (g *Gate) mayKeepPassing(ip netip.Addr) bool {
 	_, isRevoked := g.revoked[ip]
 	return g.passing[ip] && g.isPermitted(ip) && !isRevoked
@@ -413,6 +418,7 @@ func (g *Gate) noteBlocked(ips []netip.Addr) {
 		delete(g.revoked, ip)
 	}
 	g.arm()
+	g.blocked.Notify()
 }
 
 // reopen empties and opens a shut fence, and reports whether that succeeded. The caller holds transaction and mu.
@@ -588,13 +594,20 @@ func (g *Gate) permitted(addresses []vip.Address) []vip.Address {
 
 // safeOnHost returns those of addresses that the host may have even if the fence is missing. There are none while the Gate is
 // overdue, because the helper process may have removed the addresses already and would not do so again.
+//
+// A revoked address may stay while it passes an open fence, because the Manager keeps its grant that long. An earlier removal
+// would only prolong the downtime.
 func (g *Gate) safeOnHost(addresses []vip.Address) []vip.Address {
 	if g.Overdue() {
 		return nil
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(addresses), func(a vip.Address) bool { return !g.mayKeepPassing(a.Prefix.Addr()) })
+	return slices.DeleteFunc(slices.Clone(addresses), func(a vip.Address) bool {
+		ip := a.Prefix.Addr()
+		passesOpenFence := g.open && g.passing[ip] && g.Enforced()
+		return !passesOpenFence && !g.mayKeepPassing(ip)
+	})
 }
 
 // Serves reports whether ip is permitted and passes the fence right now.

@@ -310,7 +310,7 @@ func (m *Manager) MarkUsed(ips []netip.Addr) {
 }
 
 // ConfirmRemoved releases each revoked address that is no longer configured on the host. remaining lists those that
-// still are. Without a working fence, this is the only way in which a revoked address is released.
+// still are. With `fence: none`, this is the only way in which a revoked address is released.
 func (m *Manager) ConfirmRemoved(remaining []netip.Addr) {
 	m.step(func() {
 		m.release(func(ip netip.Addr) bool {

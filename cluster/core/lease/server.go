@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -59,38 +60,40 @@ type ServerOptions struct {
 }
 
 // Server is the only code that puts virtual IPs on this host. Its caller says which addresses it wants, and the Server
-// serves those that are also permitted. It always updates the gate first, so an address is blocked before it is removed
-// and passes before it is added.
+// serves those that are also permitted. While the fence works, an address is blocked before it is removed and passes
+// before it is added.
 //
 // Three duties do not depend on the caller: the Server makes the fence guard every address of the specification, it
-// restores a fence that another program has removed, and it removes revoked addresses.
+// restores a fence that another program has removed, and it removes revoked addresses. The removal never waits for a
+// transaction of the fence, because the firewall reload that delays a transaction may end by deleting the fence.
 //
 // All methods are safe for concurrent use.
 type Server struct {
 	options      ServerOptions
-	wake         chan struct{}
+	wakeFence    chan struct{}
+	wakeRemoval  chan struct{}
 	refreshed    loop.Topic
 	guardedIndex atomic.Uint64
 	onHost       atomic.Pointer[[]vip.Address] // served, plus what the kernel has failed to remove
 
-	mu      loop.Mutex
-	stopped bool          // Run has returned
-	served  []vip.Address // what the host should be serving
+	fenceMu       loop.Mutex // guards the following fields; held during transactions; taken before mu
+	stopped       bool       // Run has returned
+	guard         storage.Guard
+	guardSpec     uint64 // the index of the specification that guard was computed from
+	guardFinal    bool   // guard only changes with the specification
+	unguarded     unguardedAddresses
+	refreshes     int             // since the fence was last verified
+	unfencedSince promise.Instant // since when restoring the fence has failed
+
+	mu         loop.Mutex      // guards the following fields and the host's addresses; never held during a transaction
+	stuckSince promise.Instant // since when the kernel has refused to remove an address
+	served     []vip.Address   // what the host should be serving
 
 	// Reading the kernel's addresses is slow if there are many, so the result of the last update is reused.
 	lastWanted  []vip.Address
 	lastPresent []netip.Addr
 	stale       bool // the kernel's addresses may differ from lastPresent
 	hasFailed   bool // the last update could not read the kernel's addresses
-
-	guard      storage.Guard
-	guardSpec  uint64 // the index of the specification that guard was computed from
-	guardFinal bool   // guard only changes with the specification
-	unguarded  unguardedAddresses
-	refreshes  int // since the fence was last verified
-
-	stuckSince    promise.Instant // since when the kernel has refused to remove an address
-	unfencedSince promise.Instant // since when restoring the fence has failed
 }
 
 // Update is the result of [Server.Serve].
@@ -111,7 +114,9 @@ func NewServer(o ServerOptions) *Server {
 		// The fence blocks a revoked address, so its removal can be left to the caller's next update for a moment.
 		gateChanged = gateChanged.Later()
 	}
-	s := &Server{options: o, wake: loop.Subscribe(gateChanged, o.Replica.Commits()), guard: o.Host.Guard(), stale: true}
+	s := &Server{options: o, guard: o.Host.Guard(), stale: true}
+	s.wakeFence = loop.Subscribe(gateChanged, o.Replica.Commits())
+	s.wakeRemoval = loop.Subscribe(gateChanged, o.Host.Gate.blocked.Later(), &s.refreshed)
 	if o.Host.Adopted != nil {
 		s.served = o.Host.Adopted.OnHost
 	}
@@ -121,55 +126,75 @@ func NewServer(o ServerOptions) *Server {
 
 // Run performs the Server's own duties until ctx ends. It then removes all addresses, unless they are kept for a restart.
 func (s *Server) Run(ctx context.Context) error {
+	// The removal of revoked addresses outlasts ctx, because the steps after the loop may wait for a transaction too.
+	removing, stopRemoving := context.WithCancel(context.WithoutCancel(ctx))
+	var removal sync.WaitGroup
+	removal.Go(func() { loop.Run(removing, s.wakeRemoval, s.removeRevoked) })
+	defer removal.Wait()
+	defer stopRemoving()
+
 	refreshedAt := time.Now()
-	loop.Run(ctx, s.wake, func() time.Duration {
+	loop.Run(ctx, s.wakeFence, func() time.Duration {
 		if time.Since(refreshedAt) >= refreshInterval {
 			refreshedAt = time.Now()
 			s.Refresh()
 		}
-		if !s.enforce() {
+		s.fenceMu.Lock()
+		defer s.fenceMu.Unlock()
+		if !s.prepareFence() {
 			return kernelRetry
 		}
 		return refreshInterval - time.Since(refreshedAt)
 	})
 
-	s.mu.Lock()
+	s.fenceMu.Lock()
 	s.stopped = true
-	s.mu.Unlock()
+	s.fenceMu.Unlock()
 	if !s.options.Host.Gate.Kept() {
 		s.Clear()
 	}
 	return nil
 }
 
-// enforce does what safety needs even if Serve is never called again. It returns false if it has to be repeated.
-func (s *Server) enforce() (done bool) {
+// removeRevoked removes the addresses that the host may no longer have, even if Serve is never called again or is waiting for
+// a transaction. It returns how long to wait before the next call.
+func (s *Server) removeRevoked() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.prepareFence() {
-		return false
+	gate := s.options.Host.Gate
+	// OnHost lists the served addresses and those whose removal has failed.
+	hasOnlyPermitted := len(gate.permitted(s.served)) == len(s.OnHost())
+	if hasOnlyPermitted {
+		s.options.Lease.ConfirmRemoved(vip.IPs(s.OnHost()))
+		return loop.UntilWoken
 	}
-	if permitted := s.options.Host.Gate.permitted(s.served); len(permitted) < len(s.OnHost()) {
-		return s.update(permitted).Complete
+	s.configure(gate.safeOnHost(s.served), nil)
+	if s.stuckSince != 0 {
+		return kernelRetry
 	}
-	s.options.Lease.ConfirmRemoved(vip.IPs(s.OnHost()))
-	return true
+	return loop.UntilWoken
 }
 
 // Refresh renews the lifetimes of the addresses in the kernel, and verifies the fence. Run calls it periodically.
 func (s *Server) Refresh() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.options.Host.Refresh(); err != nil {
-		s.options.Log.Warn("cannot renew the lifetimes of the virtual IPs", "error", err)
-	}
+	s.renewLifetimes()
+	s.fenceMu.Lock()
+	defer s.fenceMu.Unlock()
 	s.refreshes++
 	if s.refreshes > len(s.guard.Addresses)/verifiedPerRefresh {
 		s.refreshes = 0
 		s.options.Host.Gate.Verify()
 	}
-	s.stale = true
 	s.refreshed.Notify()
+}
+
+func (s *Server) renewLifetimes() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.options.Host.Refresh(); err != nil {
+		s.options.Log.Warn("cannot renew the lifetimes of the virtual IPs", "error", err)
+	}
+	s.stale = true
 }
 
 // Refreshed returns a topic that is notified after each Refresh. The next call of Serve then restores missing addresses.
@@ -178,8 +203,8 @@ func (s *Server) Refreshed() *loop.Topic { return &s.refreshed }
 // Withheld returns the new addresses that Serve refuses until the other members guard them. ok is false if Serve refuses
 // all addresses, because the fence is missing and cannot be restored.
 func (s *Server) Withheld() (addresses map[netip.Addr]bool, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.fenceMu.Lock()
+	defer s.fenceMu.Unlock()
 	if s.stopped || !s.prepareFence() {
 		return nil, false
 	}
@@ -189,8 +214,8 @@ func (s *Server) Withheld() (addresses map[netip.Addr]bool, ok bool) {
 // Serve gives the host those of the wanted addresses that it may serve, and no others. It changes nothing after Run has
 // returned.
 func (s *Server) Serve(wanted []vip.Address) Update {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.fenceMu.Lock()
+	defer s.fenceMu.Unlock()
 	if s.stopped || !s.prepareFence() {
 		return Update{}
 	}
@@ -200,9 +225,7 @@ func (s *Server) Serve(wanted []vip.Address) Update {
 	})
 	update := s.update(allowed)
 	update.Complete = update.Complete && len(allowed) == len(wanted)
-	if len(update.Removed) > 0 {
-		s.updateGuard()
-	}
+	s.updateGuard() // A deleted address stays guarded until it has left the host.
 	return update
 }
 
@@ -215,8 +238,8 @@ func (s *Server) Recheck() {
 
 // Clear removes all virtual IPs from the host.
 func (s *Server) Clear() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.fenceMu.Lock()
+	defer s.fenceMu.Unlock()
 	s.update(nil)
 }
 
@@ -240,7 +263,7 @@ func (s *Server) Announce(addresses []vip.Address) {
 func (s *Server) Conflicts() []announce.Conflict { return s.options.Announcer.Conflicts() }
 
 // prepareFence makes sure that the fence exists and guards the specification. If the fence is missing, nothing blocks
-// the addresses, so prepareFence removes them and returns false. The caller holds mu.
+// the addresses, so prepareFence removes them and returns false. The caller holds fenceMu.
 func (s *Server) prepareFence() bool {
 	if s.options.Host.Gate.Broken() && !s.restoreFence() {
 		s.update(nil)
@@ -295,29 +318,36 @@ func (s *Server) withheld() map[netip.Addr]bool {
 	return s.unguarded.pending(s.options.Clock.Now(), guardedByAll)
 }
 
-// passGate makes the fence pass the wanted addresses. allowed is what the host may have now, which includes no new address
-// if the gate has refused. opened lists the addresses that did not pass before. ok reports that all wanted addresses pass.
-func (s *Server) passGate(wanted []vip.Address) (allowed []vip.Address, opened []netip.Addr, ok bool) {
-	gate := s.options.Host.Gate
-	opened, ok = gate.Pass(vip.IPs(wanted))
-	// The permissions are checked again, because Pass may have waited for a firewall reload that has outlasted the lease and
-	// removed the fence.
-	allowed = gate.safeOnHost(wanted)
-	if !ok {
-		allowed = subtract(allowed, subtract(allowed, s.served))
-	}
-	return allowed, opened, ok && len(allowed) == len(wanted)
-}
-
-// update gives the host those of the wanted addresses that the gate allows, and no others. An update that wants any address
-// changes nothing if it begins while the gate is overdue.
+// update gives the host those of the wanted addresses that the gate allows, and no others. If the gate refuses, the host gets
+// no new address. An update that wants any address changes nothing if it begins while the gate is overdue. The caller holds
+// fenceMu.
 func (s *Server) update(wanted []vip.Address) Update {
-	if len(wanted) > 0 && s.options.Host.Gate.Overdue() {
+	gate := s.options.Host.Gate
+	if len(wanted) > 0 && gate.Overdue() {
 		// The helper process has removed the addresses. They must not come back before the next renewal, because the fence
 		// may be missing.
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		return Update{Outcome: vip.Outcome{Present: s.lastPresent}}
 	}
-	wanted, opened, gateOK := s.passGate(wanted)
+	opened, gateOK := gate.Pass(vip.IPs(wanted))
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// The permissions are checked again, because Pass may have waited for a firewall reload that has outlasted the lease and
+	// removed the fence.
+	allowed := gate.safeOnHost(gate.permitted(wanted))
+	if !gateOK {
+		allowed = subtract(allowed, subtract(allowed, s.served))
+	}
+	update := s.configure(allowed, opened)
+	update.Complete = update.Complete && gateOK && len(allowed) == len(wanted)
+	return update
+}
+
+// configure gives the host the wanted addresses and no others, and announces those that are new to the host or among opened.
+// The caller holds mu.
+func (s *Server) configure(wanted []vip.Address, opened []netip.Addr) Update {
 	s.served = wanted
 	leaving := subtract(s.OnHost(), wanted)
 	s.options.Announcer.Stop(vip.IPs(leaving))
@@ -342,7 +372,7 @@ func (s *Server) update(wanted []vip.Address) Update {
 		s.options.Log.Info("addresses changed", "added", update.Added, "removed", update.Removed)
 	}
 	s.checkStuck(stuck)
-	update.Complete = gateOK && update.Err == nil && len(stuck) == 0 && len(update.Failed) == 0
+	update.Complete = update.Err == nil && len(stuck) == 0 && len(update.Failed) == 0
 	return update
 }
 

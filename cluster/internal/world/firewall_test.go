@@ -34,11 +34,12 @@ func TestLeaseEndsDuringAFirewallReload(t *testing.T) {
 	}
 }
 
-// While the handover of one group waits for a firewall reload, a holder whose lease continues keeps its other group.
-func TestStalledHandoverInterruptsNoOtherGroup(t *testing.T) {
+// While the handover of one group waits for a firewall reload, a holder whose lease continues serves both groups.
+func TestStalledHandoverInterruptsNoGroup(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
 		holder, _ := stallHandover(w, 3*time.Second)
-		w.stays("g1", holder, 5*time.Second)
+		w.stays("g2", holder, 2*time.Second)
+		w.stays("g1", holder, 3*time.Second)
 		w.Settle()
 	})
 }
@@ -58,4 +59,40 @@ func TestQuorumReturnsDuringAFirewallReload(t *testing.T) {
 		w.HeldWithin(handoverTime)
 		w.stays("g1", holder, time.Second)
 	})
+}
+
+// A holder hands over its last group by shutting the fence, which does not wait for a firewall reload. The address must leave
+// the host without waiting either, because the reload ends by deleting the fence, and a second reload delays the repair.
+func TestLastGroupMovesDuringAFirewallReload(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, _ := roles(w)
+		w.Sleep(2 * time.Second)
+		reloaded := w.inBackground(func() {
+			holder.ReloadFirewall(300 * time.Millisecond)
+			holder.ReloadFirewall(time.Second)
+		})
+		w.Move("g1", leader)
+		<-reloaded
+		w.Settle()
+	})
+}
+
+// A group moves while the fence is missing and a second reload delays its repair. The holder must keep the grant until the new
+// fence blocks the address. Otherwise that fence would pass the address, or close for the other group too.
+func TestMoveWhileTheFenceIsBeingRestored(t *testing.T) {
+	for _, delay := range []time.Duration{300 * time.Millisecond, 2 * time.Second} {
+		Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
+			leader, holder, _ := roles(w)
+			w.Move("g2", holder)
+			w.Sleep(2 * time.Second)
+			w.inBackground(func() {
+				holder.ReloadFirewall(0)
+				holder.ReloadFirewall(delay)
+			})
+			w.Sleep(10 * time.Millisecond)
+			w.inBackground(func() { try(leader, api.MoveRequest{Group: "g2", Node: leader.Name}) })
+			w.stays("g1", holder, delay+time.Second)
+			w.Settle()
+		})
+	}
 }
