@@ -57,14 +57,18 @@ type ConflictProbe struct {
 	mu    sync.Mutex
 	dueAt map[netip.Addr]time.Time // when each address that has been probed may be probed again
 	inUse map[netip.Addr]net.HardwareAddr
+
+	started int                // how many probes have started
+	newest  map[netip.Addr]int // the number of each address's newest probe under its current grant
 }
 
 // NewConflictProbe returns a ConflictProbe that sends nothing before Run.
 func NewConflictProbe(opts ConflictProbeOptions) *ConflictProbe {
 	return &ConflictProbe{
-		opts:  opts,
-		wake:  loop.Subscribe(opts.Replica.Commits().Later(), opts.GateChanged.Later()),
-		dueAt: map[netip.Addr]time.Time{},
+		opts:   opts,
+		wake:   loop.Subscribe(opts.Replica.Commits().Later(), opts.GateChanged.Later()),
+		dueAt:  map[netip.Addr]time.Time{},
+		newest: map[netip.Addr]int{},
 	}
 }
 
@@ -109,6 +113,7 @@ func (p *ConflictProbe) takeDue() (due map[string][]netip.Addr, wait time.Durati
 // forgetAllBut drops the results for the addresses that need no probe any more. The caller holds mu.
 func (p *ConflictProbe) forgetAllBut(unprobed []netip.Addr) {
 	maps.DeleteFunc(p.dueAt, func(ip netip.Addr, _ time.Time) bool { return !containsSorted(unprobed, ip) })
+	maps.DeleteFunc(p.newest, func(ip netip.Addr, _ int) bool { return !containsSorted(unprobed, ip) })
 	inUse := maps.Clone(p.inUse)
 	maps.DeleteFunc(inUse, func(ip netip.Addr, _ net.HardwareAddr) bool { return !containsSorted(unprobed, ip) })
 	p.setInUse(inUse)
@@ -139,6 +144,7 @@ func (p *ConflictProbe) Unprobed() map[string][]netip.Addr {
 // probe probes addresses on all their interfaces in parallel, and marks the free ones as used. A link-local address is
 // free only if it is free on all its links.
 func (p *ConflictProbe) probe(ctx context.Context, byLink map[string][]netip.Addr) {
+	number := p.recordStart(flatten(byLink))
 	probeLink := func(link string) map[netip.Addr]net.HardwareAddr {
 		users, err := p.opts.Probe(ctx, link, byLink[link], p.opts.MemberMACs())
 		if err != nil && ctx.Err() == nil {
@@ -156,15 +162,26 @@ func (p *ConflictProbe) probe(ctx context.Context, byLink map[string][]netip.Add
 	if free := slices.DeleteFunc(flatten(byLink), func(ip netip.Addr) bool { return users[ip] != nil }); len(free) > 0 {
 		p.opts.MarkUsed(free)
 	}
-	for _, ip := range p.record(flatten(byLink), users) {
+	for _, ip := range p.record(number, flatten(byLink), users) {
 		p.opts.Log.Error("not serving an address that another host is using", "address", ip, "mac", users[ip].String())
 	}
 	loop.Wake(p.wake)
 }
 
+// recordStart returns the number of a new probe of ips, which supersedes their earlier probes.
+func (p *ConflictProbe) recordStart(ips []netip.Addr) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.started++
+	for _, ip := range ips {
+		p.newest[ip] = p.started
+	}
+	return p.started
+}
+
 // record stores the result of a probe, and schedules the next one for the addresses that are in use. It returns the
 // conflicts that are new.
-func (p *ConflictProbe) record(probed []netip.Addr, users map[netip.Addr]net.HardwareAddr) (conflicts []netip.Addr) {
+func (p *ConflictProbe) record(number int, probed []netip.Addr, users map[netip.Addr]net.HardwareAddr) (conflicts []netip.Addr) {
 	unprobed := flatten(p.Unprobed())
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -172,6 +189,10 @@ func (p *ConflictProbe) record(probed []netip.Addr, users map[netip.Addr]net.Har
 	inUse := map[netip.Addr]net.HardwareAddr{}
 	maps.Copy(inUse, p.inUse)
 	for _, ip := range probed {
+		// A probe from an earlier grant proves no conflict, because another member may have had the address in between.
+		if p.newest[ip] != number {
+			continue
+		}
 		// If an address has moved to another member meanwhile, the reply came from that member.
 		if users[ip] == nil || !containsSorted(unprobed, ip) {
 			delete(inUse, ip)

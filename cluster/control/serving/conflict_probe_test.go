@@ -93,6 +93,21 @@ func TestReplyOfTheNextHolderIsNoConflict(t *testing.T) {
 	s.expect(t.Context(), false, firstIP)
 }
 
+// An address goes to another member and comes back during one probe, so two probes of this node see that member's probe. They
+// do not confirm a conflict, and the address is probed again without a pause.
+func TestOverlappingProbesConfirmNoConflict(t *testing.T) {
+	s := newProbeScene(t, secondIP, twoAddresses())
+	s.duringProbe = func() {
+		s.duringProbe = func() {}
+		s.gate.Revoke([]netip.Addr{secondIP})
+		s.grantAs(true, secondIP.String())
+		s.probe.probe(t.Context(), s.probe.Unprobed())
+	}
+	s.expect(t.Context(), true, firstIP)
+	due, _ := s.probe.takeDue()
+	clustertest.Diff(t, "due at once", []netip.Addr{secondIP}, flatten(due))
+}
+
 func TestFailedProbeDoesNotBlockTheAddresses(t *testing.T) {
 	s := newProbeScene(t, secondIP, twoAddresses())
 	s.err = errors.New("operation not permitted")
