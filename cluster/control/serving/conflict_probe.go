@@ -54,12 +54,16 @@ type ConflictProbe struct {
 	opts ConflictProbeOptions
 	wake chan struct{}
 
-	mu    sync.Mutex
-	dueAt map[netip.Addr]time.Time // when each address that has been probed may be probed again
-	inUse map[netip.Addr]net.HardwareAddr
+	mu      sync.Mutex
+	started int                         // how many probes have started
+	newest  map[netip.Addr]probeAttempt // each address's newest probe under its current grant
+	inUse   map[netip.Addr]net.HardwareAddr
+}
 
-	started int                // how many probes have started
-	newest  map[netip.Addr]int // the number of each address's newest probe under its current grant
+// probeAttempt is one probe of one address.
+type probeAttempt struct {
+	number  int       // counts from 1; 0 until the probe has started
+	retryAt time.Time // when the address may be probed again
 }
 
 // NewConflictProbe returns a ConflictProbe that sends nothing before Run.
@@ -67,8 +71,7 @@ func NewConflictProbe(opts ConflictProbeOptions) *ConflictProbe {
 	return &ConflictProbe{
 		opts:   opts,
 		wake:   loop.Subscribe(opts.Replica.Commits().Later(), opts.GateChanged.Later()),
-		dueAt:  map[netip.Addr]time.Time{},
-		newest: map[netip.Addr]int{},
+		newest: map[netip.Addr]probeAttempt{},
 	}
 }
 
@@ -97,23 +100,22 @@ func (p *ConflictProbe) takeDue() (due map[string][]netip.Addr, wait time.Durati
 	p.forgetAllBut(flatten(due))
 
 	for link, ips := range due {
-		due[link] = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return p.dueAt[ip].After(now) })
+		due[link] = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return p.newest[ip].retryAt.After(now) })
 	}
 	maps.DeleteFunc(due, func(_ string, ips []netip.Addr) bool { return len(ips) == 0 })
 	for _, ip := range flatten(due) {
-		p.dueAt[ip] = now.Add(loop.UntilWoken) // The probe sets the next due time when it ends.
+		p.newest[ip] = probeAttempt{retryAt: now.Add(loop.UntilWoken)} // The probe schedules its retry when it ends.
 	}
 	wait = loop.UntilWoken
-	for _, at := range p.dueAt {
-		wait = min(wait, at.Sub(now))
+	for _, attempt := range p.newest {
+		wait = min(wait, attempt.retryAt.Sub(now))
 	}
 	return due, wait
 }
 
 // forgetAllBut drops the results for the addresses that need no probe any more. The caller holds mu.
 func (p *ConflictProbe) forgetAllBut(unprobed []netip.Addr) {
-	maps.DeleteFunc(p.dueAt, func(ip netip.Addr, _ time.Time) bool { return !containsSorted(unprobed, ip) })
-	maps.DeleteFunc(p.newest, func(ip netip.Addr, _ int) bool { return !containsSorted(unprobed, ip) })
+	maps.DeleteFunc(p.newest, func(ip netip.Addr, _ probeAttempt) bool { return !containsSorted(unprobed, ip) })
 	inUse := maps.Clone(p.inUse)
 	maps.DeleteFunc(inUse, func(ip netip.Addr, _ net.HardwareAddr) bool { return !containsSorted(unprobed, ip) })
 	p.setInUse(inUse)
@@ -144,7 +146,8 @@ func (p *ConflictProbe) Unprobed() map[string][]netip.Addr {
 // probe probes addresses on all their interfaces in parallel, and marks the free ones as used. A link-local address is
 // free only if it is free on all its links.
 func (p *ConflictProbe) probe(ctx context.Context, byLink map[string][]netip.Addr) {
-	number := p.recordStart(flatten(byLink))
+	ips := flatten(byLink)
+	number := p.recordStart(ips)
 	probeLink := func(link string) map[netip.Addr]net.HardwareAddr {
 		users, err := p.opts.Probe(ctx, link, byLink[link], p.opts.MemberMACs())
 		if err != nil && ctx.Err() == nil {
@@ -159,10 +162,10 @@ func (p *ConflictProbe) probe(ctx context.Context, byLink map[string][]netip.Add
 	if ctx.Err() != nil {
 		return
 	}
-	if free := slices.DeleteFunc(flatten(byLink), func(ip netip.Addr) bool { return users[ip] != nil }); len(free) > 0 {
+	if free := slices.DeleteFunc(slices.Clone(ips), func(ip netip.Addr) bool { return users[ip] != nil }); len(free) > 0 {
 		p.opts.MarkUsed(free)
 	}
-	for _, ip := range p.record(number, flatten(byLink), users) {
+	for _, ip := range p.record(number, ips, users) {
 		p.opts.Log.Error("not serving an address that another host is using", "address", ip, "mac", users[ip].String())
 	}
 	loop.Wake(p.wake)
@@ -174,7 +177,7 @@ func (p *ConflictProbe) recordStart(ips []netip.Addr) int {
 	defer p.mu.Unlock()
 	p.started++
 	for _, ip := range ips {
-		p.newest[ip] = p.started
+		p.newest[ip] = probeAttempt{number: p.started, retryAt: p.newest[ip].retryAt}
 	}
 	return p.started
 }
@@ -190,21 +193,22 @@ func (p *ConflictProbe) record(number int, probed []netip.Addr, users map[netip.
 	maps.Copy(inUse, p.inUse)
 	for _, ip := range probed {
 		// A probe from an earlier grant proves no conflict, because another member may have had the address in between.
-		if p.newest[ip] != number {
+		if p.newest[ip].number != number {
 			continue
 		}
 		// If an address has moved to another member meanwhile, the reply came from that member.
 		if users[ip] == nil || !containsSorted(unprobed, ip) {
 			delete(inUse, ip)
-			delete(p.dueAt, ip)
+			delete(p.newest, ip)
 			continue
 		}
-		p.dueAt[ip] = retryAt
+		attempt := probeAttempt{number: number, retryAt: retryAt}
 		if inUse[ip] == nil {
 			conflicts = append(conflicts, ip)
 			// The other host may merely have been probing too, as a member whose MAC address is not known yet.
-			p.dueAt[ip] = time.Now()
+			attempt.retryAt = time.Now()
 		}
+		p.newest[ip] = attempt
 		inUse[ip] = users[ip]
 	}
 	p.setInUse(inUse)
