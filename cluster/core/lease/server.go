@@ -126,7 +126,7 @@ func NewServer(o ServerOptions) *Server {
 
 // Run performs the Server's own duties until ctx ends. It then removes all addresses, unless they are kept for a restart.
 func (s *Server) Run(ctx context.Context) error {
-	// The removal of revoked addresses outlasts ctx, because the steps after the loop may wait for a transaction too.
+	// The removal of revoked addresses outlasts ctx, because stopping takes fenceMu and may wait for a transaction too.
 	removing, stopRemoving := context.WithCancel(context.WithoutCancel(ctx))
 	var removal sync.WaitGroup
 	removal.Go(func() { loop.Run(removing, s.wakeRemoval, s.removeRevoked) })
@@ -318,9 +318,9 @@ func (s *Server) withheld() map[netip.Addr]bool {
 	return s.unguarded.pending(s.options.Clock.Now(), guardedByAll)
 }
 
-// update gives the host those of the wanted addresses that the gate allows, and no others. If the gate refuses, the host gets
-// no new address. An update that wants any address changes nothing if it begins while the gate is overdue. The caller holds
-// fenceMu.
+// update gives the host those of the wanted addresses that the gate allows, and no others. If the fence is broken or cannot be
+// opened, the host gets no new address. An update that wants any address changes nothing if it begins when the lease is about
+// to end; see [Gate.Overdue]. The caller holds fenceMu.
 func (s *Server) update(wanted []vip.Address) Update {
 	gate := s.options.Host.Gate
 	if len(wanted) > 0 && gate.Overdue() {
@@ -335,7 +335,7 @@ func (s *Server) update(wanted []vip.Address) Update {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// The permissions are checked again, because Pass may have waited for a firewall reload that has outlasted the lease and
-	// removed the fence.
+	// removed the fence. safeOnHost alone would accept a revoked address, which may stay on the host but must not be added.
 	allowed := gate.safeOnHost(gate.permitted(wanted))
 	if !gateOK {
 		allowed = subtract(allowed, subtract(allowed, s.served))
@@ -345,8 +345,8 @@ func (s *Server) update(wanted []vip.Address) Update {
 	return update
 }
 
-// configure gives the host the wanted addresses and no others, and announces those that are new to the host or among opened.
-// The caller holds mu.
+// configure gives the host the wanted addresses and no others. It announces the addresses that it adds, and those in opened,
+// which have just begun to pass the fence. The caller holds mu.
 func (s *Server) configure(wanted []vip.Address, opened []netip.Addr) Update {
 	s.served = wanted
 	leaving := subtract(s.OnHost(), wanted)

@@ -7,12 +7,18 @@ import (
 	"vipd/cluster/api"
 )
 
+// giveBothGroupsToOneHost moves g2 to the holder of g1, which is not the leader.
+func giveBothGroupsToOneHost(w *World) (leader, holder *Host) {
+	leader, holder, _ = roles(w)
+	w.Move("g2", holder)
+	w.Sleep(2 * time.Second)
+	return leader, holder
+}
+
 // stallHandover gives both groups to one host, which then reloads its firewall for d. A move of g2 makes the daemon on that
 // host wait for the reload, in a transaction that will find the fence gone. reloaded is closed at the end of the reload.
 func stallHandover(w *World, d time.Duration) (holder *Host, reloaded <-chan struct{}) {
-	leader, holder, _ := roles(w)
-	w.Move("g2", holder)
-	w.Sleep(2 * time.Second)
+	leader, holder := giveBothGroupsToOneHost(w)
 	reloaded = w.inBackground(func() { holder.ReloadFirewall(d) })
 	w.inBackground(func() { try(leader, api.MoveRequest{Group: "g2", Node: leader.Name}) })
 	w.Sleep(100 * time.Millisecond)
@@ -44,8 +50,8 @@ func TestStalledHandoverInterruptsNoGroup(t *testing.T) {
 	})
 }
 
-// The whole cluster loses its quorum and regains it while the holder waits for a firewall reload. The outage must end once:
-// an address that the holder added before restoring the fence would be interrupted again.
+// The whole cluster loses its quorum and regains it while the holder waits for a firewall reload. An address that has come back
+// must stay up. If the holder added the address before restoring the fence, the new fence would interrupt it again.
 func TestQuorumReturnsDuringAFirewallReload(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
 		holder, reloaded := stallHandover(w, 8*time.Second)
@@ -82,9 +88,7 @@ func TestLastGroupMovesDuringAFirewallReload(t *testing.T) {
 func TestMoveWhileTheFenceIsBeingRestored(t *testing.T) {
 	for _, delay := range []time.Duration{300 * time.Millisecond, 2 * time.Second} {
 		Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
-			leader, holder, _ := roles(w)
-			w.Move("g2", holder)
-			w.Sleep(2 * time.Second)
+			leader, holder := giveBothGroupsToOneHost(w)
 			w.inBackground(func() {
 				holder.ReloadFirewall(0)
 				holder.ReloadFirewall(delay)
