@@ -154,7 +154,7 @@ func (t *Transfer) transferTo(ctx context.Context, voter string) bool {
 }
 
 // beginAttempt records an attempt to transfer to a voter. It returns false if the voter has not caught up since the
-// previous attempt, which Raft is then still working on. A second transfer would queue behind it, and this node would
+// previous attempt, which Raft may still be working on. A second transfer would queue behind it, and this node would
 // accept no commands the next time it leads (github.com/hashicorp/raft/issues/696).
 func (t *Transfer) beginAttempt(voter string) bool {
 	logEnd := t.LogEnd(voter)

@@ -17,9 +17,10 @@ type contacts struct {
 }
 
 type contact struct {
-	lastSentAt time.Time  // when the most recently answered request was sent
-	isFailing  bool       // the last request got no response
-	responded  loop.Topic // notified on each response
+	lastSentAt  time.Time  // when the most recently answered request was sent
+	respondedAt time.Time  // when the latest response arrived
+	isFailing   bool       // the last request got no response
+	responded   loop.Topic // notified on each response
 }
 
 // peer returns the record of a peer. The caller holds mu.
@@ -41,6 +42,7 @@ func (c *contacts) record(id raft.ServerID, sentAt time.Time, err error) {
 	p.isFailing = err != nil
 	if err == nil {
 		p.lastSentAt = sentAt
+		p.respondedAt = time.Now()
 		p.responded.Notify()
 	}
 }
@@ -50,6 +52,14 @@ func (c *contacts) reachable(id raft.ServerID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.peer(id).isFailing
+}
+
+// respondedWithin reports whether a peer has responded within the past d. By contrast, a silent peer counts as reachable
+// until a request has timed out.
+func (c *contacts) respondedWithin(id raft.ServerID, d time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.peer(id).respondedAt) < d
 }
 
 // awaitResponse waits until a peer has responded to a request that was sent at or after since.

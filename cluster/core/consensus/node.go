@@ -384,12 +384,18 @@ func (n *Node) publishElections() {
 func (n *Node) DisableCampaign(disabled bool) { n.transport.campaignDisabled.Store(disabled) }
 
 // Transfer transfers leadership to a voter. It returns when this node has stepped down or the transfer has failed.
+//
+// Raft refuses all commands during a transfer, so Transfer fails at once unless the voter has responded to a heartbeat or an
+// append within the past second. Right after an election, that can exclude a healthy voter.
 func (n *Node) Transfer(ctx context.Context, voter string) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	server, found := n.server(voter)
 	if !found {
 		return fmt.Errorf("%s is not a voter", voter)
+	}
+	if !n.transport.contacts.respondedWithin(server.ID, heartbeatTimeout) {
+		return fmt.Errorf("%s has not responded in the last %v", voter, heartbeatTimeout)
 	}
 	return await(ctx, n.raft().LeadershipTransferToServer(server.ID, server.Address))
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -209,11 +210,23 @@ func (t *transport) mayCampaign(self LogPosition) bool {
 	return !t.campaignDisabled.Load() && t.guard.MayVote(self)
 }
 
-// TimeoutNow implements raft.Transport.
+// TimeoutNow implements raft.Transport. It returns after transferTimeout at the latest, because Raft refuses all commands
+// while the call lasts, even in a later term.
 func (t *transport) TimeoutNow(
 	id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
 ) error {
-	return retryStale(func() error { return t.NetworkTransport.TimeoutNow(id, dialTarget(id, target), args, resp) })
+	var response raft.TimeoutNowResponse // A late response must not be written to resp.
+	done := make(chan error, 1)
+	go func() { // The goroutine ends when the connection times out, if not before.
+		done <- retryStale(func() error { return t.NetworkTransport.TimeoutNow(id, dialTarget(id, target), args, &response) })
+	}()
+	select {
+	case err := <-done:
+		*resp = response
+		return err
+	case <-time.After(transferTimeout):
+		return os.ErrDeadlineExceeded
+	}
 }
 
 // retryStale repeats an idempotent call while it fails on a connection that the peer has closed. After a peer's restart

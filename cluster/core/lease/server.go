@@ -126,7 +126,7 @@ func NewServer(o ServerOptions) *Server {
 
 // Run performs the Server's own duties until ctx ends. It then removes all addresses, unless they are kept for a restart.
 func (s *Server) Run(ctx context.Context) error {
-	// The removal of revoked addresses outlasts ctx, because stopping takes fenceMu and may wait for a transaction too.
+	// The removal of revoked addresses outlasts ctx, because Run may still have to wait for a transaction before it returns.
 	removing, stopRemoving := context.WithCancel(context.WithoutCancel(ctx))
 	var removal sync.WaitGroup
 	removal.Go(func() { loop.Run(removing, s.wakeRemoval, s.removeRevoked) })
@@ -319,8 +319,8 @@ func (s *Server) withheld() map[netip.Addr]bool {
 }
 
 // update gives the host those of the wanted addresses that the gate allows, and no others. If the fence is broken or cannot be
-// opened, the host gets no new address. An update that wants any address changes nothing if it begins when the lease is about
-// to end; see [Gate.Overdue]. The caller holds fenceMu.
+// opened, the host gets no new address. If the lease is about to end ([Gate.Overdue]), update does nothing unless wanted is
+// empty. The caller holds fenceMu.
 func (s *Server) update(wanted []vip.Address) Update {
 	gate := s.options.Host.Gate
 	if len(wanted) > 0 && gate.Overdue() {

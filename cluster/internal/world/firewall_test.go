@@ -51,7 +51,7 @@ func TestStalledHandoverInterruptsNoGroup(t *testing.T) {
 }
 
 // The whole cluster loses its quorum and regains it while the holder waits for a firewall reload. An address that has come back
-// must stay up. If the holder added the address before restoring the fence, the new fence would interrupt it again.
+// must stay up. If the holder added the address before restoring the fence, the new fence would cause a second outage.
 func TestQuorumReturnsDuringAFirewallReload(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
 		holder, reloaded := stallHandover(w, 8*time.Second)

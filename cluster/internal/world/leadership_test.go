@@ -150,9 +150,52 @@ func TestCommandDuringALeadershipTransfer(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {
 		leader := w.awaitLeader()
 		target := w.Hosts(leader)[0]
-		target.Halt() // The transfer lasts until its timeout.
-		w.background.Go(func() { _ = leader.Node().RunningMember().Raft.Transfer(context.Background(), target.Name) })
-		w.Sleep(10 * time.Millisecond)
+		stallTransfer(w, leader, target)
 		mustCall(leader, api.PauseRequest{On: true})
 	})
+}
+
+// The kernel of a hung voter accepts the request to take over, but no response follows. The leader must not wait for one
+// beyond the transfer's timeout of 2 s. When the voter resumes, its late campaign must interrupt no group.
+func TestTransferToAHungVoterEndsOnTime(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, _, target := roles(w)
+		w.Sleep(2 * time.Second) // Raft sends the request only to a voter that has the whole log.
+		stallTransfer(w, leader, target)
+		w.inBackground(func() { try(leader, api.MoveRequest{Group: "g1", Node: leader.Name}) })
+		w.Within(2*time.Second+handoverTime, "g1 has moved", func() bool { return w.Holder("g1") == leader })
+		target.Continue()
+		w.stays("g1", leader, 5*time.Second)
+		w.Rejoined()
+	})
+}
+
+// A voter that receives nothing at all reports no broken path, so it can appear to be the best connected one. Choosing that
+// voter must not delay any move.
+func TestTransferToADeafVoterDelaysNoMove(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, _, deaf := roles(w)
+		w.CutDirection(w.Hosts(deaf), []*Host{deaf})
+		w.Sleep(1500 * time.Millisecond)
+		beginTransfer(w, leader, deaf)
+		w.inBackground(func() { try(leader, api.MoveRequest{Group: "g1", Node: leader.Name}) })
+		w.Within(handoverTime, "g1 has moved", func() bool { return w.Holder("g1") == leader })
+	})
+}
+
+// beginTransfer makes the leader offer its leadership to target. ended is closed when the transfer has succeeded or failed.
+func beginTransfer(w *World, leader, target *Host) (ended <-chan struct{}) {
+	ended = w.inBackground(func() { _ = leader.Node().RunningMember().Raft.Transfer(context.Background(), target.Name) })
+	w.Sleep(10 * time.Millisecond)
+	return ended
+}
+
+// stallTransfer halts target and begins a transfer to that voter, which then lasts until its timeout.
+func stallTransfer(w *World, leader, target *Host) {
+	target.Halt()
+	select {
+	case <-beginTransfer(w, leader, target):
+		w.Fail("the transfer to %s ended at once", target.Name)
+	default:
+	}
 }
