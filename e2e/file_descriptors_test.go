@@ -21,8 +21,8 @@ func checkCondition(s api.Status, code condition.Code, text string, want bool) e
 	return nil
 }
 
-// A daemon that cannot open any more files keeps its addresses until it has to verify the fence. If it has to, it
-// retries for a few seconds and then exits, and another node takes over. Either way the cluster recovers.
+// A daemon that cannot open any more files keeps its addresses until the fence needs a new socket. If that happens, the
+// daemon retries for two seconds, hands its groups over and exits. Either way the cluster recovers.
 func TestNoFileDescriptors(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
@@ -38,7 +38,7 @@ func TestNoFileDescriptors(t *testing.T) {
 	s.Must(unix.Prlimit(n.Process().Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: before.Max}, nil))
 	w.observe(2 * time.Second)
 	w.awaitServed("", web4, web6)
-	const retryTime = 3 * time.Second // two seconds, and the interval of the attempts
+	const retryTime = 2 * time.Second
 	w.checkDowntime(web4, at, retryTime+failoverLimit)
 	w.step("another node is killed meanwhile and starts again")
 	other := s.Except(n)[0]

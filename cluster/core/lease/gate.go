@@ -62,7 +62,7 @@ type Gate struct {
 	pins          map[netip.Addr]*pin            // addresses on whose grants a running script relies
 	leaseUntil    promise.Instant                // when the first grant ends; 0 if there is none
 	unleasedUntil promise.Instant                // until when addresses may pass without a grant; 0 if they may not
-	armedUntil    promise.Instant                // the deadline that the kernel was given last
+	armedUntil    promise.Instant                // the latest deadline that the kernel may have
 	overdueAt     promise.Instant                // when the alarm for the addresses rings
 	open          bool
 	broken        bool            // another program removed the fence, or the kernel refused a change
@@ -320,6 +320,7 @@ func (g *Gate) extend(deadline promise.Instant) {
 		g.open = false
 		g.Changed.Notify()
 	default:
+		g.armedUntil = max(g.armedUntil, deadline) // The failed call may have taken effect.
 		g.markBroken(err)
 	}
 }
@@ -409,7 +410,7 @@ func (g *Gate) block(ips []netip.Addr) bool {
 	return true
 }
 
-// noteBlocked records that ips are no longer in the set. The caller holds mu.
+// noteBlocked records that ips no longer pass the fence. The caller holds mu.
 func (g *Gate) noteBlocked(ips []netip.Addr) {
 	servedUntil := min(g.clock.Now(), g.armedUntil)
 	for _, ip := range ips {
@@ -703,12 +704,24 @@ func (g *Gate) Restore() error {
 		g.markBroken(err)
 		return nil
 	}
-	g.broken = g.broken || err != nil // Changed is not notified, so that the caller decides when to try again.
+	if err != nil {
+		g.broken = true // Changed is not notified, so that the caller decides when to try again.
+		g.forgetIfExpired()
+	}
 	return err
 }
 
-// restore leaves the served addresses unguarded until the new fence is open. That is no worse than the missing fence
-// was. The caller holds transaction and mu.
+// forgetIfExpired records all addresses as blocked if the fence's deadline has passed, so that the Manager can release revoked
+// addresses while Restore keeps failing. An expired fence drops every guarded address, and the next fence starts with an empty
+// set. A missing fence drops nothing, so a release still waits until the address has left the host. The caller holds mu.
+func (g *Gate) forgetIfExpired() {
+	if !g.clock.Now().Before(g.armedUntil) {
+		g.noteBlocked(slices.Collect(maps.Keys(g.passing)))
+	}
+}
+
+// restore leaves the served addresses unguarded until the new fence is open, so that they lose no packet.
+// The caller holds transaction and mu.
 func (g *Gate) restore() error {
 	var serving, others []netip.Addr
 	hasLease := g.clock.Now().Before(g.fenceDeadline())

@@ -186,6 +186,30 @@ func TestBrokenFenceDropsNothingUntilRestored(t *testing.T) {
 	g.pass("1 2", "", "2")
 }
 
+// If the kernel refuses all changes, addresses keep passing until the fence expires. After that, the host must be able to
+// release their grants without a transaction.
+func TestUnrestorableFenceLeaksUntilItsDeadline(t *testing.T) {
+	g := newOpenGate(t, "1 2")
+	g.kernel.err = errors.New("too many open files")
+	g.SetDeadline(g.clock.in(2 * lease)) // Extending the fence fails, but the kernel may have applied the deadline anyway.
+	g.Revoke(ips("1"))
+	leaksAfterRestore := func() bool {
+		if g.Restore() == nil {
+			t.Fatal("Restore succeeded")
+		}
+		return g.leaks(ip("1"))
+	}
+	g.clock.advance(lease)
+	clustertest.Diff(t, "leaks before the deadline", true, leaksAfterRestore())
+	g.clock.advance(lease)
+	clustertest.Diff(t, "leaks after the deadline", false, leaksAfterRestore())
+
+	g.kernel.err = nil
+	clustertest.Check(t, g.Restore())
+	g.SetDeadline(g.clock.in(lease))
+	g.pass("1 2", "2", "2")
+}
+
 // duringRestore breaks the fence and restores it. It calls do before each of the transactions.
 func (g *testGate) duringRestore(do func(transaction int)) {
 	g.t.Helper()
