@@ -2,6 +2,7 @@ package proposer
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -58,6 +59,17 @@ func (d *dedup) register(term uint64, id string, now time.Time) (entry *dedupEnt
 	d.byID[id] = entry
 	d.order = append(d.order, entry)
 	return entry, true
+}
+
+// forget removes an entry, so that the next copy of its proposal counts as the first.
+func (d *dedup) forget(entry *dedupEntry) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	// A new term may have dropped the entry already, and may have another one with the same ID.
+	if i := slices.Index(d.order, entry); i >= 0 {
+		d.order = slices.Delete(d.order, i, i+1)
+		delete(d.byID, entry.id)
+	}
 }
 
 // lockSubject serializes the retries of one node's status command, so that a duplicate is detected before it reaches

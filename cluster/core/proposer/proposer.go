@@ -125,7 +125,8 @@ func (p *Proposer) AwaitMembers(ctx context.Context, condition func(*state.State
 	_ = p.WaitFor(ctx, condition)
 }
 
-// Receive serves a proposal that another node has forwarded. Duplicates get the outcome of the first copy.
+// Receive serves a proposal that another node has forwarded. Duplicates get the outcome of the first copy, unless that copy
+// failed with state.ErrNotLeader.
 func (p *Proposer) Receive(ctx context.Context, in proposal) (outcome, error) {
 	if witness := trust.CallingWitness(ctx); witness != "" && !in.Command.IsOpenToWitness(witness) {
 		return outcome{}, trust.ErrWitness
@@ -142,6 +143,11 @@ func (p *Proposer) Receive(ctx context.Context, in proposal) (outcome, error) {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), proposalTimeout)
 			defer cancel()
 			entry.outcome, entry.err = p.commit(ctx, in)
+			// Raft refuses commands during a leadership transfer, but accepts them in the same term if the transfer fails. In
+			// every other case, this error means that the node has stopped leading, and no further copy gets this far.
+			if errors.Is(entry.err, state.ErrNotLeader) {
+				p.dedup.forget(entry)
+			}
 		}()
 	}
 	select {

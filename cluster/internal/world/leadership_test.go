@@ -155,6 +155,16 @@ func TestCommandDuringALeadershipTransfer(t *testing.T) {
 	})
 }
 
+// A command that a follower forwards waits too. The leader must not answer its retries with the first refusal.
+func TestForwardedCommandDuringALeadershipTransfer(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		leader := w.awaitLeader()
+		followers := w.Hosts(leader)
+		stallTransfer(w, leader, followers[0])
+		mustCall(followers[1], api.PauseRequest{On: true})
+	})
+}
+
 // The kernel of a hung voter accepts the request to take over, but no response follows. The leader must not wait for one
 // beyond the transfer's timeout of 2 s. When the voter resumes, its late campaign must interrupt no group.
 func TestTransferToAHungVoterEndsOnTime(t *testing.T) {
