@@ -124,8 +124,7 @@ func (s *Segment) step(ctx context.Context, now time.Time) {
 func (s *Segment) updatePorts(now time.Time, cluster health.Cluster) {
 	own := cluster.Own()
 	wanted := func(iface string) bool {
-		problem, reported := own.Interfaces[iface]
-		return reported && problem == "" && cluster.State.Catalog().Probed[iface] && cluster.SharesMAC(iface) == ""
+		return hasWorkingInterface(&own, iface) && cluster.State.Catalog().Probed[iface] && cluster.SharesMAC(iface) == ""
 	}
 	for iface := range s.ports {
 		if !wanted(iface) {
@@ -133,8 +132,7 @@ func (s *Segment) updatePorts(now time.Time, cluster health.Cluster) {
 		}
 	}
 	for iface := range own.Interfaces {
-		// Until all peers have reported on the interface, one of them may turn out to have the same MAC address.
-		if s.ports[iface] != nil || !wanted(iface) || !allReportOn(cluster, iface) {
+		if s.ports[iface] != nil || !wanted(iface) || !knowsPeerMACs(cluster, iface) {
 			continue
 		}
 		socket, err := s.opts.Kernel.OpenHelloSocket(iface)
@@ -144,6 +142,44 @@ func (s *Segment) updatePorts(now time.Time, cluster health.Cluster) {
 		}
 		s.ports[iface] = newPort(iface, socket, now)
 	}
+}
+
+// knowsPeerMACs reports whether enough peers have reported on an interface to tell if this node shares its MAC address there.
+//
+// A report may never arrive if a link is cut, so this node does not always wait for all of them. Hosts share a MAC address
+// because their network accepts no other, so every host that can serve the same group needs that address. One such host per
+// group is therefore enough.
+func knowsPeerMACs(cluster health.Cluster, iface string) bool {
+	if allReportOn(cluster, iface) {
+		return true
+	}
+	mayHoldAny := false
+	for _, ip := range cluster.State.Catalog().ByInterface[iface] {
+		group := cluster.State.GroupOf(ip)
+		if !mayHold(cluster.State, cluster.Self, group) {
+			continue
+		}
+		if !peerCanServe(cluster, iface, group) {
+			return false
+		}
+		mayHoldAny = true
+	}
+	return mayHoldAny
+}
+
+// peerCanServe reports whether some peer may hold a group, and has reported that its interface iface works.
+func peerCanServe(cluster health.Cluster, iface string, group *state.Group) bool {
+	for name, report := range cluster.Reports() {
+		if name != cluster.Self && hasWorkingInterface(report, iface) && mayHold(cluster.State, name, group) {
+			return true
+		}
+	}
+	return false
+}
+
+func hasWorkingInterface(report *health.Report, iface string) bool {
+	problem, reported := report.Interfaces[iface]
+	return reported && problem == ""
 }
 
 // allReportOn reports whether every live host has reported the state of an interface. A witness holds nothing, and may be
@@ -275,14 +311,16 @@ func peerTests(view *state.State, reports map[string]health.Report, self, iface 
 
 // shareGroup reports whether both nodes may hold some group that has an address on iface.
 func shareGroup(view *state.State, iface, a, b string) bool {
-	mayHold := func(name string, group *state.Group) bool {
-		node := view.Nodes[name]
-		return node != nil && !node.IsWitness() && group.Excludes(node) == ""
-	}
 	return slices.ContainsFunc(view.Catalog().ByInterface[iface], func(ip netip.Addr) bool {
 		group := view.GroupOf(ip)
-		return mayHold(a, group) && mayHold(b, group)
+		return mayHold(view, a, group) && mayHold(view, b, group)
 	})
+}
+
+// mayHold reports whether the specification allows a node to hold a group.
+func mayHold(view *state.State, name string, group *state.Group) bool {
+	node := view.Nodes[name]
+	return node != nil && !node.IsWitness() && group.Excludes(node) == ""
 }
 
 // neighbors returns hosts that should reply on iface: the gateways, and then the hosts that this one talked to most

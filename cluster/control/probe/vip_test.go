@@ -2,7 +2,6 @@ package probe
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"net/netip"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
@@ -132,9 +130,7 @@ func proberOf(t *testing.T, kernel VIPKernel, group state.Group) (*VIP, *state.S
 		if node == "a" {
 			report.Holds = map[string]uint64{group.Name: 1}
 		}
-		body, err := json.Marshal(report)
-		clustertest.Check(t, err)
-		reports.Receive(promise.ReportMessage{Node: node, Seq: 1, Body: body})
+		receiveReport(t, reports, node, report)
 	}
 	opts := VIPOptions{
 		Node: "b", Log: clustertest.Quiet(), Replica: replica, Health: reports, Kernel: kernel, OnChange: func() {},

@@ -40,7 +40,7 @@ func (h *Host) checkBlackholeIsReal() {
 	}
 }
 
-// firstHelloTime is how long a node that has just started may wait before it sends hellos. It needs a report from every peer.
+// firstHelloTime is how long a node that has just started may wait before it sends hellos. It needs its peers' reports.
 const firstHelloTime = loop.Tick + 300*time.Millisecond
 
 // OpenHelloSocket implements platform.Kernel.

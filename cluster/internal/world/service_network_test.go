@@ -196,6 +196,21 @@ func TestPortFailsWhileALinkIsCut(t *testing.T) {
 	}
 }
 
+// A holder that restarts while it is cut off from one peer gets no report from that peer. It still notices that its port has failed.
+func TestPortFailsAfterARestartBehindACutLink(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		enableProbes(w)
+		_, holder, third := roles(w)
+		w.CutPath(holder, third)
+		restartHold(w, holder, 20*time.Second)
+		holder.Stop()
+		holder.Start()
+		w.stays("g1", holder, 10*time.Second)
+		w.Unplug(holder)
+		w.awaitTakeover("g1", holder, portFailoverTime)
+	})
+}
+
 // The probes of a stalled holder fail because its fence has closed, which says nothing about its network. A partition before
 // the stall closes the fence early, so that the failure is reported while the holder's last report is still current.
 func TestStallIsNotABlackhole(t *testing.T) {
