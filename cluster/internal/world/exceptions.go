@@ -317,7 +317,7 @@ func (w *World) commitExcuse(h *Host, since time.Time) excuse {
 
 		connected := ready
 		for _, member := range hosts {
-			linked := latest(ready, w.cutAt(member, hosts), latestOnRoutes(w.history.retransmitsAt, member, hosts))
+			linked := latest(ready, w.cutAt(member, hosts), w.history.retransmitsAt.latestBetween(member, hosts))
 			connected = latest(connected, linked)
 			if leadsSince := member.memberStatus().leadsSince; !leadsSince.IsZero() && slices.Contains(quorum, member) {
 				first = shortest(first, noLeader.after(latest(linked, leadsSince), placementTime+slowness))

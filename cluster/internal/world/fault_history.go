@@ -23,8 +23,8 @@ type faultHistory struct {
 	// probersChangedAt is when a host last came up, sent its first hellos or went down. The others then begin again to compare
 	// what they hear.
 	probersChangedAt time.Time
-	cutAt            map[route]time.Time
-	retransmitsAt    map[route]time.Time // when TCP retransmits what it has lost last
+	cutAt            linkTimes
+	retransmitsAt    linkTimes // when TCP retransmits what it has lost last
 	// worstQuality is the quality of the links, or a worse one that they have had since degradedAt.
 	worstQuality LinkQuality
 	degradedAt   time.Time
@@ -134,8 +134,7 @@ func (w *World) allowFailover() {
 
 // noteRetransmission records that TCP waits before it tries a route again. The caller holds mu.
 func (w *World) noteRetransmission(from, to netip.Addr, wait time.Duration) {
-	r := route{from, to}
-	w.history.retransmitsAt[r] = latest(w.history.retransmitsAt[r], time.Now().Add(wait))
+	w.history.retransmitsAt.record(route{from, to}, time.Now().Add(wait))
 }
 
 // sampleFaults brings all histories up to date. The caller holds mu.
@@ -147,7 +146,7 @@ func (w *World) sampleFaults() {
 	}
 	for route, faults := range w.network.cuts {
 		if faults > 0 {
-			w.history.cutAt[route] = now
+			w.history.cutAt.record(route, now)
 		}
 	}
 	if w.history.view.Paused != nil {
@@ -584,14 +583,7 @@ func (w *World) linksHaveCostALease(h *Host) bool {
 
 // cutAt returns when a host was last cut off from one of others, in either direction. The caller holds mu.
 func (w *World) cutAt(h *Host, others []*Host) (at time.Time) {
-	return latestOnRoutes(w.history.cutAt, h, others)
-}
-
-func latestOnRoutes(times map[route]time.Time, h *Host, others []*Host) (at time.Time) {
-	for _, other := range others {
-		at = latest(at, times[route{h.ip, other.ip}], times[route{other.ip, h.ip}])
-	}
-	return at
+	return w.history.cutAt.latestBetween(h, others)
 }
 
 func (w *World) quorumsOf(names []string) (all [][]*Host) {

@@ -120,7 +120,7 @@ func newWorld(s Setup, root string) *World {
 		hijacked: make(chan struct{}),
 		maxLease: defaultMaxLease,
 		history: faultHistory{
-			cutAt: map[route]time.Time{}, retransmitsAt: map[route]time.Time{},
+			cutAt: linkTimes{}, retransmitsAt: linkTimes{},
 			voterExcuses: map[*Host]excuse{}, leaseExcuses: map[*Host]excuse{},
 		},
 		groups: map[netip.Addr]*groupHistory{},
