@@ -22,7 +22,7 @@ func checkCondition(s api.Status, code condition.Code, text string, want bool) e
 }
 
 // A daemon that cannot open any more files keeps its addresses until the fence needs a new socket. If that happens, the
-// daemon retries for two seconds, hands its groups over and exits. Either way the cluster recovers.
+// daemon retries for two seconds, hands its groups over and exits. Whether or not the daemon exits, the cluster recovers.
 func TestNoFileDescriptors(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)

@@ -54,8 +54,8 @@ func (c *contacts) reachable(id raft.ServerID) bool {
 	return !c.peer(id).isFailing
 }
 
-// respondedWithin reports whether a peer has responded within the past d. By contrast, a silent peer counts as reachable
-// until a request has timed out.
+// respondedWithin reports whether a peer has responded within the past d. It notices a silent peer sooner than the reachable
+// method, which returns true until a request has timed out.
 func (c *contacts) respondedWithin(id raft.ServerID, d time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -385,8 +385,9 @@ func (n *Node) DisableCampaign(disabled bool) { n.transport.campaignDisabled.Sto
 
 // Transfer transfers leadership to a voter. It returns when this node has stepped down or the transfer has failed.
 //
-// Raft refuses all commands during a transfer, so Transfer fails at once unless the voter has responded to a heartbeat or an
-// append within the past second. Right after an election, that can exclude a healthy voter.
+// Raft refuses all commands during a transfer, and a transfer to a silent voter lasts until its timeout. Transfer therefore fails
+// at once unless the voter has responded to a heartbeat or an append within the past second. Right after an election, that can
+// exclude a healthy voter.
 func (n *Node) Transfer(ctx context.Context, voter string) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()

@@ -712,8 +712,12 @@ func (g *Gate) Restore() error {
 }
 
 // forgetIfExpired records all addresses as blocked if the fence's deadline has passed, so that the Manager can release revoked
-// addresses while Restore keeps failing. An expired fence drops every guarded address, and the next fence starts with an empty
-// set. A missing fence drops nothing, so a release still waits until the address has left the host. The caller holds mu.
+// addresses while Restore keeps failing. The caller holds mu.
+//
+// An expired fence drops every guarded address, and a restored fence keeps dropping an address until the Gate lets it pass.
+//
+// If the fence is missing, the kernel drops nothing. In that case the only protection is that a release also waits until the
+// address has left the host.
 func (g *Gate) forgetIfExpired() {
 	if !g.clock.Now().Before(g.armedUntil) {
 		g.noteBlocked(slices.Collect(maps.Keys(g.passing)))

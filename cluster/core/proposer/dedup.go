@@ -65,7 +65,7 @@ func (d *dedup) register(term uint64, id string, now time.Time) (entry *dedupEnt
 func (d *dedup) forget(entry *dedupEntry) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	// A new term may have dropped the entry already, and may have another one with the same ID.
+	// When the term changes, register drops all entries. This one may be gone already, and a newer one may have the same ID.
 	if i := slices.Index(d.order, entry); i >= 0 {
 		d.order = slices.Delete(d.order, i, i+1)
 		delete(d.byID, entry.id)

@@ -144,7 +144,7 @@ func (p *Proposer) Receive(ctx context.Context, in proposal) (outcome, error) {
 			defer cancel()
 			entry.outcome, entry.err = p.commit(ctx, in)
 			// Raft refuses commands during a leadership transfer, but accepts them in the same term if the transfer fails. In
-			// every other case, this error means that the node has stopped leading, and no further copy gets this far.
+			// every other case, this error means that the node has stopped leading, so Receive refuses later copies anyway.
 			if errors.Is(entry.err, state.ErrNotLeader) {
 				p.dedup.forget(entry)
 			}

@@ -9,6 +9,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
 	"vipd/e2e/need"
 )
 
@@ -145,24 +146,23 @@ func TestStoppingLeaderPassesOverADeafVoter(t *testing.T) {
 	}
 }
 
-// Raft refuses commands during a leadership transfer. An operator's command waits for its end instead of failing.
+// Raft refuses commands during a leadership transfer. An operator's command waits for the transfer to end instead of failing. If
+// a follower forwards the command, the leader must not answer the retries with its first refusal.
 func TestCommandDuringALeadershipTransfer(t *testing.T) {
-	Play(t, threeHosts, func(w *World) {
-		leader := w.awaitLeader()
-		target := w.Hosts(leader)[0]
-		stallTransfer(w, leader, target)
-		mustCall(leader, api.PauseRequest{On: true})
-	})
-}
-
-// A command that a follower forwards waits too. The leader must not answer its retries with the first refusal.
-func TestForwardedCommandDuringALeadershipTransfer(t *testing.T) {
-	Play(t, threeHosts, func(w *World) {
-		leader := w.awaitLeader()
-		followers := w.Hosts(leader)
-		stallTransfer(w, leader, followers[0])
-		mustCall(followers[1], api.PauseRequest{On: true})
-	})
+	for name, isForwarded := range map[string]bool{"on the leader": false, "on a follower": true} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, threeHosts, func(w *World) {
+				leader := w.awaitLeader()
+				followers := w.Hosts(leader)
+				caller := leader
+				if isForwarded {
+					caller = followers[1]
+				}
+				stallTransfer(w, leader, followers[0])
+				mustCall(caller, api.PauseRequest{On: true})
+			})
+		})
+	}
 }
 
 // The kernel of a hung voter accepts the request to take over, but no response follows. The leader must not wait for one
@@ -203,9 +203,8 @@ func beginTransfer(w *World, leader, target *Host) (ended <-chan struct{}) {
 // stallTransfer halts target and begins a transfer to that voter, which then lasts until its timeout.
 func stallTransfer(w *World, leader, target *Host) {
 	target.Halt()
-	select {
-	case <-beginTransfer(w, leader, target):
+	ended := beginTransfer(w, leader, target)
+	if loop.Woken(ended) {
 		w.Fail("the transfer to %s ended at once", target.Name)
-	default:
 	}
 }
