@@ -97,7 +97,7 @@ func New(o Options) (*Node, error) {
 	}
 	fsm := newFSM(o.Fatal)
 	fsm.verify = o.Verify
-	guard := &VoteGuard{name: o.Name, dataDirID: o.DataDirID, atOpen: last, log: log, fsm: fsm, disk: o.Disk}
+	guard := &VoteGuard{name: o.Name, dataDirID: o.DataDirID, baseline: last, log: log, fsm: fsm, disk: o.Disk}
 	return &Node{VoteGuard: guard, options: o, log: log, fsm: fsm, transport: newTransport(o, log, fsm, guard)}, nil
 }
 

@@ -17,12 +17,12 @@ import (
 type VoteGuard struct {
 	name      string
 	dataDirID string
-	atOpen    LogPosition // what the disk had at startup
 	log       *trackedLog
 	fsm       *fsm
 	disk      Disk
 
 	mu         sync.Mutex
+	baseline   LogPosition // what the disk had at startup, or when it last caught up after a rollback
 	verified   bool        // the peers have responded or timed out
 	complete   bool        // enough voters responded that remembered covers everything this disk ever had
 	remembered LogPosition // the most that this disk had, or may have had, according to the peers
@@ -40,8 +40,8 @@ func (g *VoteGuard) Compare(dataDirID string, reported, committed LogPosition) {
 	defer g.mu.Unlock()
 	g.required = Newest(g.required, committed)
 	g.remembered = Newest(Newest(g.remembered, committed), reported)
-	if dataDirID == g.dataDirID && g.atOpen.HasLost(reported) {
-		g.rollback = rollbackError(g.atOpen, reported)
+	if dataDirID == g.dataDirID && g.baseline.HasLost(reported) {
+		g.rollback = rollbackError(g.baseline, reported)
 	}
 }
 
@@ -91,8 +91,13 @@ func (g *VoteGuard) RolledBack() error { return g.checkRollback(g.log.lastPersis
 func (g *VoteGuard) checkRollback(now LogPosition) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.complete && !now.HasLost(g.remembered) {
+	// A restored log can be long enough and still end in entries that a later leader has replaced. The term of the last entry is
+	// unknown if the node has only a snapshot.
+	endsInOlderTerm := now.Term != 0 && now.Term < g.remembered.Term
+	hasCaughtUp := g.complete && !now.HasLost(g.remembered) && !endsInOlderTerm
+	if g.rollback != nil && hasCaughtUp {
 		g.rollback = nil
+		g.baseline = now // Peers keep reporting the old position, which must not count as another rollback.
 	}
 	return g.rollback
 }

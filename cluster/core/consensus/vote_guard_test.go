@@ -15,12 +15,12 @@ func TestVoteGuard(t *testing.T) {
 	verified := func(r *VoteGuard) { r.SetVerified(true) }
 	intact := func(r *VoteGuard) {
 		verified(r)
-		r.atOpen = past
+		r.baseline = past
 		r.Compare("own", past, LogPosition{})
 	}
 	rolledBack := func(r *VoteGuard) {
 		verified(r)
-		r.atOpen.CurrentTerm = 6
+		r.baseline.CurrentTerm = 6
 		r.Compare("own", past, LogPosition{})
 	}
 	belongsTo := func(index uint64, dataDirID string) *state.State {
@@ -79,6 +79,20 @@ func TestVoteGuard(t *testing.T) {
 			rolledBack(r)
 			r.checkRollback(LogPosition{Term: 6, Index: 45, CurrentTerm: 7})
 		}, func(c *LogPosition) { c.Index = 1 }, true, true},
+		"rolled back to a longer log of an older term": {func(r *VoteGuard) {
+			rolledBack(r)
+			r.checkRollback(LogPosition{Term: 4, Index: 60, CurrentTerm: 7})
+		}, nil, true, false},
+		"caught up, and a peer repeats what it remembers": {func(r *VoteGuard) {
+			rolledBack(r)
+			r.checkRollback(past)
+			r.Compare("own", past, LogPosition{Term: 5, Index: 60})
+		}, func(c *LogPosition) { c.Index = 60 }, true, true},
+		"caught up, but a late peer remembers more": {func(r *VoteGuard) {
+			rolledBack(r)
+			r.checkRollback(past)
+			r.Compare("own", LogPosition{Term: 5, Index: 51, CurrentTerm: 7}, LogPosition{})
+		}, nil, false, false},
 		"replaced by another data directory": {func(r *VoteGuard) {
 			intact(r)
 			r.ObserveState(belongsTo(5, "other"))

@@ -46,6 +46,32 @@ func TestRolledBackVoter(t *testing.T) {
 	})
 }
 
+// A voter recovers from a rollback. Later it loses its lease, falls behind, and asks its peers whether it was removed. Their
+// responses mention the old rollback again, which must not stop the voter from granting leases.
+func TestRecoveryFromARollbackLasts(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, voter := roles(w)
+		backup := voter.Snapshot()
+		w.Move("g1", leader)
+		w.Move("g1", holder)
+		w.Sleep(2 * time.Second)
+		voter.RollBack(backup)
+		w.Sleep(10 * time.Second) // until it has caught up
+
+		reconnect := w.Isolate(voter)
+		w.Sleep(10 * time.Second) // until its failure is committed and its connections have timed out
+
+		w.BlockNewConnections(voter) // The voter can ask its peers, but no leader can send it the log.
+		unblockUDP := w.BlockUDP(voter)
+		reconnect()
+		w.Sleep(10 * time.Second) // until the voter has asked
+		unblockUDP()
+		w.Sleep(time.Second)
+		leader.PowerOff()
+		w.stays("g1", holder, 5*time.Second)
+	})
+}
+
 // One voter is lost for good, and another is rolled back. The latter waits for the lost voter until an operator removes
 // it. If there is no leader any more, that takes a recovery.
 func TestOneVoterLostAndOneRolledBack(t *testing.T) {
