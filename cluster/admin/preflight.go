@@ -254,7 +254,7 @@ func (r *review) checkScripts(g *state.Group) {
 	for key, script := range newScripts(r.view.Groups[g.Name], g) {
 		nodesByProblem := map[string][]string{}
 		for _, node := range slices.Sorted(maps.Keys(r.hosts)) {
-			if problem := r.hosts[node].Scripts[script.Path]; problem != "" && mayHold(r.view.Nodes[node], g) {
+			if problem := r.hosts[node].Scripts[script.Path]; problem != "" && g.Allows(r.view.Nodes[node]) {
 				nodesByProblem[problem] = append(nodesByProblem[problem], node)
 			}
 		}
@@ -301,7 +301,7 @@ func (r *review) checkSubnets(g *state.Group) {
 func (r *review) subnetsOf(g *state.Group, address state.Address) (subnets []netip.Prefix) {
 	for _, node := range slices.Sorted(maps.Keys(r.hosts)) {
 		for _, subnet := range r.hosts[node].Subnets[address.Interface] {
-			if subnet.Addr().Is4() == address.Prefix.Addr().Is4() && mayHold(r.view.Nodes[node], g) {
+			if subnet.Addr().Is4() == address.Prefix.Addr().Is4() && g.Allows(r.view.Nodes[node]) {
 				subnets = append(subnets, subnet)
 			}
 		}

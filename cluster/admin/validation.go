@@ -95,16 +95,11 @@ func nextHops(g *state.Group) (hops []netip.Addr) {
 func nodeBehindGateway(view *state.State, g *state.Group, ip netip.Addr, gateways map[string][]netip.Addr) string {
 	found := ""
 	for name, node := range view.Nodes {
-		if slices.Contains(gateways[name], ip) && mayHold(node, g) && (found == "" || name < found) {
+		if slices.Contains(gateways[name], ip) && g.Allows(node) && (found == "" || name < found) {
 			found = name
 		}
 	}
 	return found
-}
-
-// mayHold reports whether the specification allows a node to hold a group.
-func mayHold(node *state.Node, g *state.Group) bool {
-	return !node.IsWitness() && g.Excludes(node) == ""
 }
 
 // checkVRRPMasters refuses to remove or replace a group's virtual router while a router outside the cluster is its

@@ -119,8 +119,7 @@ func (n *Notifier) update() {
 	relevant := map[string]bool{}
 	for name, g := range n.groups {
 		_, isServed := in.active.Groups[name]
-		mayHold := self != nil && !self.IsWitness() && g.Excludes(self) == ""
-		if !isServed && !mayHold && in.active.Handovers[name] == serving.NoHandover {
+		if !isServed && !g.Allows(self) && in.active.Handovers[name] == serving.NoHandover {
 			continue
 		}
 		relevant[name] = true

@@ -153,24 +153,20 @@ func knowsPeerMACs(cluster health.Cluster, iface string) bool {
 	if allReportOn(cluster, iface) {
 		return true
 	}
-	mayHoldAny := false
-	for _, ip := range cluster.State.Catalog().ByInterface[iface] {
-		group := cluster.State.GroupOf(ip)
-		if !mayHold(cluster.State, cluster.Self, group) {
-			continue
-		}
-		if !peerCanServe(cluster, iface, group) {
+	view := cluster.State
+	for _, ip := range view.Catalog().ByInterface[iface] {
+		group := view.GroupOf(ip)
+		if group.Allows(view.Nodes[cluster.Self]) && !peerCanServe(cluster, iface, group) {
 			return false
 		}
-		mayHoldAny = true
 	}
-	return mayHoldAny
+	return view.NeedsInterface(cluster.Self, iface) // A node without groups has no peer to compare itself with.
 }
 
 // peerCanServe reports whether some peer may hold a group, and has reported that its interface iface works.
 func peerCanServe(cluster health.Cluster, iface string, group *state.Group) bool {
 	for name, report := range cluster.Reports() {
-		if name != cluster.Self && hasWorkingInterface(report, iface) && mayHold(cluster.State, name, group) {
+		if name != cluster.Self && hasWorkingInterface(report, iface) && group.Allows(cluster.State.Nodes[name]) {
 			return true
 		}
 	}
@@ -313,14 +309,8 @@ func peerTests(view *state.State, reports map[string]health.Report, self, iface 
 func shareGroup(view *state.State, iface, a, b string) bool {
 	return slices.ContainsFunc(view.Catalog().ByInterface[iface], func(ip netip.Addr) bool {
 		group := view.GroupOf(ip)
-		return mayHold(view, a, group) && mayHold(view, b, group)
+		return group.Allows(view.Nodes[a]) && group.Allows(view.Nodes[b])
 	})
-}
-
-// mayHold reports whether the specification allows a node to hold a group.
-func mayHold(view *state.State, name string, group *state.Group) bool {
-	node := view.Nodes[name]
-	return node != nil && !node.IsWitness() && group.Excludes(node) == ""
 }
 
 // neighbors returns hosts that should reply on iface: the gateways, and then the hosts that this one talked to most

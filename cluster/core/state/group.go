@@ -87,6 +87,9 @@ func (g *Group) PriorityOn(node string) int {
 	return g.Priority
 }
 
+// Allows reports whether the specification allows a node to hold the group. It returns false for a witness and for nil.
+func (g *Group) Allows(n *Node) bool { return n != nil && !n.IsWitness() && g.Excludes(n) == "" }
+
 // Excludes returns why the specification bars a node from holding the group, or "" if it does not.
 func (g *Group) Excludes(n *Node) string {
 	if g.PriorityOn(n.Name) == 0 {

@@ -166,7 +166,7 @@ func (s *State) AssignedTo(node string) []string {
 func (s *State) BestPriority(g *Group) int {
 	best := 0
 	for name, n := range s.Nodes {
-		if !n.IsWitness() && g.Excludes(n) == "" {
+		if g.Allows(n) {
 			best = max(best, g.PriorityOn(name))
 		}
 	}
