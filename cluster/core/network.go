@@ -152,7 +152,7 @@ func (c *Core) registerCalls() {
 	handle("membership", trust.HandleCall(c.Membership.HandleQuery))
 	// Open to non-members, because a restarted node without a leader may not know the members.
 	handle("recovery-status", trust.HandleCall(func(context.Context, struct{}) (membership.RecoveryStatus, error) {
-		return membership.RecoveryStatusOf(c.Raft), nil
+		return membership.RecoveryStatusOf(c.Raft, c.Keyring), nil
 	}))
 	logState := func(context.Context, struct{}) (membership.LogState, error) { return membership.LogStateOf(c.Raft) }
 	handle("propose", trust.MembersOnly(c.isMember, trust.HandleCall(c.Proposer.Receive)))

@@ -43,6 +43,9 @@ func (m *RecoveryMember) setStatus(s RecoveryStatus) {
 	m.Voters = s.Voters
 	m.CannotVote = s.CannotVote
 	m.Required = s.Required
+	if s.Witness {
+		m.Role = string(state.Witness)
+	}
 }
 
 func (m *RecoveryMember) position() consensus.LogPosition {

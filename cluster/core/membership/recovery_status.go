@@ -30,10 +30,13 @@ type RecoveryStatus struct {
 	CannotVote bool `json:"cannot_vote,omitempty"`
 	// Required is a committed entry that a candidate needs for the member's vote, even if the member lacks that entry.
 	Required consensus.LogPosition `json:"required,omitzero"`
+	// Witness is set if the member has only the keys of a witness, and so cannot run a recovery. The member's role in the state
+	// does not show that: a witness is a learner until it is promoted, and an operator can give it another role.
+	Witness bool `json:"witness,omitempty"`
 }
 
 // RecoveryStatusOf returns the status of a running node.
-func RecoveryStatusOf(raft *consensus.Node) RecoveryStatus {
+func RecoveryStatusOf(raft *consensus.Node, keys *trust.Keyring) RecoveryStatus {
 	last := raft.LastPersisted()
 	status := RecoveryStatus{
 		Term:       last.Term,
@@ -41,6 +44,7 @@ func RecoveryStatusOf(raft *consensus.Node) RecoveryStatus {
 		Voters:     raft.VoterNames(),
 		CannotVote: raft.RolledBack() != nil || raft.DiskErr() != nil,
 		Required:   raft.RequiredEntry(),
+		Witness:    keys.IsWitness(),
 	}
 	if raft.HasLeader() {
 		status.Leader, _ = raft.Leader()

@@ -68,25 +68,30 @@ func TestRecoverFromOneVoter(t *testing.T) {
 }
 
 // Both hosts of a pair are lost and one is restored from a backup, while the witness has kept running. The recovery
-// must keep the changes that only the witness has.
+// must keep the changes that only the witness has, even if the witness does not vote.
 func TestPairIsRestoredBesideItsWitness(t *testing.T) {
-	Play(t, Setup{Hosts: 3, Groups: 1, Witness: true}, func(w *World) {
-		a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
-		backup := a.Snapshot()
-		w.Move("g1", b)
-		w.Move("g1", a)
-		limit := 3
-		mustCall(a, api.VotersRequest{Limit: &limit})
-		w.Sleep(5 * time.Second)
-		b.PowerOff()
-		a.RollBack(backup)
-		w.Sleep(10 * time.Second)
-		recoverAsAdvised(w, a)
-		if voting, err := call(a, api.VotersRequest{}); err != nil || voting.Limit != limit {
-			w.Fail("the change after the backup was lost: %+v, %v", voting, err)
-		}
-		rejoinAsAdvised(w, a, witness)
-	})
+	for _, role := range []string{"witness", "learner"} {
+		t.Run(role, func(t *testing.T) {
+			Play(t, Setup{Hosts: 3, Groups: 1, Witness: true}, func(w *World) {
+				a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
+				mustCall(a, api.RoleRequest{Node: witness.Name, Role: role})
+				backup := a.Snapshot()
+				w.Move("g1", b)
+				w.Move("g1", a)
+				limit := 3
+				mustCall(a, api.VotersRequest{Limit: &limit})
+				w.Sleep(5 * time.Second)
+				b.PowerOff()
+				a.RollBack(backup)
+				w.Sleep(10 * time.Second)
+				recoverAsAdvised(w, a)
+				if voting, err := call(a, api.VotersRequest{}); err != nil || voting.Limit != limit {
+					w.Fail("the change after the backup was lost: %+v, %v", voting, err)
+				}
+				rejoinAsAdvised(w, a, witness)
+			})
+		})
+	}
 }
 
 // editDataDir stops a host, lets edit change its data directory, and starts the host again.
