@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"net/http/httptrace"
 	"sync"
 	"time"
@@ -38,6 +37,7 @@ type Joiner struct {
 	labels map[string]string
 	status JoinStatus
 	asked  bool   // a member received the request, and may have accepted it without responding
+	turns  int    // how many requests askAny has sent
 	logged string // the last refusal that was logged
 }
 
@@ -107,24 +107,35 @@ func (j *Joiner) entry() *state.Node {
 	return j.Raft.View().Member(j.Request.Node.Name, j.Request.Node.DataDirID)
 }
 
-// askAny sends the request to one member after another until one responds. The order is random, because a hung or
-// partitioned member may use up the whole timeout.
+// askAny sends the request to one member after another until one responds. A member that hangs or has no leader may use up
+// the whole timeout, so the next call continues with the member after that one.
 func (j *Joiner) askAny(ctx context.Context, r AdmissionRequest) error {
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { j.setAsked(true) },
 	})
 	err := errors.New("no other member is known")
 	members := j.Peers.List()
-	rand.Shuffle(len(members), func(i, k int) { members[i], members[k] = members[k], members[i] })
-	for _, p := range members {
-		err = j.Calls.Call(ctx, p.Address, "join", r, nil)
+	for range members {
+		turn := j.takeTurn()
+		err = j.Calls.Call(ctx, members[turn%len(members)].Address, "join", r, nil)
 		var refused *trust.CallError
 		if err == nil || errors.As(err, &refused) {
 			j.setAsked(err == nil)
 			return err
 		}
+		if ctx.Err() != nil {
+			break
+		}
 	}
 	return err
+}
+
+// takeTurn counts a request, and returns the number of earlier ones.
+func (j *Joiner) takeTurn() int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.turns++
+	return j.turns - 1
 }
 
 func (j *Joiner) setAsked(asked bool) {
