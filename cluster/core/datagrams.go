@@ -41,8 +41,12 @@ type leaseSender struct{ core *Core }
 
 // Send sends a message, unless it is a renewal and the node is silenced.
 func (s leaseSender) Send(to string, message promise.Message) {
-	if _, isRenewal := message.(promise.RenewMessage); !isRenewal || !s.core.silenced.Load() {
+	renewal, isRenewal := message.(promise.RenewMessage)
+	switch {
+	case !isRenewal:
 		s.core.Peers.Send(to, message)
+	case !s.core.silenced.Load():
+		s.core.Peers.SendRenewal(to, renewal)
 	}
 }
 

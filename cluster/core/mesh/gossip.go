@@ -183,7 +183,7 @@ func (g *Gossip) SetKeys(key []byte, also ...[]byte) error {
 // Members returns all known members, this node included.
 func (g *Gossip) Members() []Peer { return g.delegate.all() }
 
-// Find returns a member that is alive.
+// Find returns what gossip last knew of a member, and whether that member is alive. The Peer is zero if the name is unknown.
 func (g *Gossip) Find(name string) (Peer, bool) { return g.delegate.find(name) }
 
 // AddressOf returns the Raft address that a live node advertises, or "". member is the node's entry in the replicated

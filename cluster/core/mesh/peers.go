@@ -127,6 +127,23 @@ func (p *Peers) Send(to string, message promise.Message) {
 	}
 }
 
+// SendRenewal is like Send, but also reaches a voter that only gossip knows. A node that cannot follow the log learns the names
+// of new voters from the old ones, and may need them for a quorum.
+//
+// A wrong address is harmless, because a voter grants only if its own log has the request's configuration. Responses must go
+// through Send, which keeps grants from a node that was removed.
+func (p *Peers) SendRenewal(voter string, renewal promise.RenewMessage) {
+	to := p.Raft.View().Nodes[voter]
+	if to == nil {
+		found, _ := p.Gossip.Find(voter) // Gossip may be wrong about a failure, so the last known address counts.
+		if found.Addr == "" {
+			return
+		}
+		to = &state.Node{Name: voter, Gossip: found.Addr}
+	}
+	p.send(to, promise.MarshalMessage(renewal))
+}
+
 // SendTo sends a datagram to several members.
 func (p *Peers) SendTo(names []string, message promise.Message) {
 	data := promise.MarshalMessage(message)

@@ -128,6 +128,21 @@ func TestUnreachableLearnerIsPassedOver(t *testing.T) {
 	})
 }
 
+// A learner whose disk is full cannot follow the log, so its state lacks a host that joins afterwards. The learner keeps its
+// group when that host becomes one of two voters.
+func TestLaggingHolderReachesANewVoter(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, joining := roles(w)
+		mustCall(holder, api.RoleRequest{Node: holder.Name, Role: "learner"})
+		mustCall(joining, api.LeaveRequest{})
+		w.stays("g1", holder, 5*time.Second)
+		holder.FullDisk(true)
+		w.joinWith(joining, w.token(leader))
+		w.Within(settleTimeout, joining.Name+" votes", func() bool { return role(leader, joining) == "voter" })
+		w.stays("g1", holder, 5*time.Second)
+	})
+}
+
 // A firewall lets only TCP in on a joining host. With a vote, that host would cost the only other one its quorum.
 func TestHostThatReceivesNoDatagramsJoins(t *testing.T) {
 	for _, setup := range []Setup{{Hosts: 2, Groups: 1}, {Hosts: 2, Groups: 1, Witness: true}} {
