@@ -13,28 +13,36 @@ import (
 type Segment map[string][]string
 
 // InMainPart reports whether node belongs to the main part.
-func (s Segment) InMainPart(node string) bool {
-	connected := 0
-	for peer, missing := range s {
-		if !slices.Contains(missing, node) && !slices.Contains(s[node], peer) {
-			connected++
-		}
-	}
-	return 2*connected > len(s)
-}
+func (s Segment) InMainPart(node string) bool { return s.reachesMajority(node, "") }
 
-// HasMainPart reports whether any node belongs to the main part. Two nodes that miss each other's hellos have none, and
-// neither does a network that passes no broadcasts.
-func (s Segment) HasMainPart() bool {
-	for node := range s {
-		if s.InMainPart(node) {
+// HasMainPartWithout reports whether another node reaches a majority of the segment even if node does not count. That is false
+// between two nodes, and on a network that passes no broadcasts.
+//
+// It is not enough that node is outside the main part. If node lags behind the log, it may be the only one that still misses
+// the hellos of a dead peer.
+func (s Segment) HasMainPartWithout(node string) bool {
+	for other := range s {
+		if other != node && s.reachesMajority(other, node) {
 			return true
 		}
 	}
 	return false
 }
 
-// NeighborTest is a node's attempt to reach hosts outside the cluster on a segment that has no main part.
+// reachesMajority reports whether node exchanges hellos with a majority of the segment. ignored, which may be empty, does not
+// count toward that majority.
+func (s Segment) reachesMajority(node, ignored string) bool {
+	connected := 0
+	for peer, missing := range s {
+		exchangesHellos := !slices.Contains(missing, node) && !slices.Contains(s[node], peer)
+		if exchangesHellos && peer != ignored {
+			connected++
+		}
+	}
+	return 2*connected > len(s)
+}
+
+// NeighborTest is a node's attempt to reach hosts outside the cluster when the hellos cannot tell whether it is isolated.
 type NeighborTest struct {
 	// Targets has the host that replied if Reached is set. Otherwise it has the hosts that the node knows.
 	Targets []netip.Addr `json:"targets,omitempty"`

@@ -23,11 +23,17 @@ func TestNodesOutsideTheMainPart(t *testing.T) {
 			Segment{"a": {"d", "e"}, "b": {"d", "e"}, "c": {"d", "e"}, "d": {"a", "b", "c"}, "e": {"a", "b", "c"}},
 			[]string{"d", "e"},
 		},
+		"c is isolated, and only a still misses the dead d": {
+			Segment{"a": {"c", "d"}, "b": {"c"}, "c": {"a", "b"}, "d": {"c"}},
+			[]string{"c"},
+		},
 		"a single listener": {Segment{"a": nil}, nil},
 	} {
 		var got []string
-		if tt.segment.HasMainPart() {
-			got = slices.DeleteFunc(slices.Sorted(maps.Keys(tt.segment)), tt.segment.InMainPart)
+		for _, node := range slices.Sorted(maps.Keys(tt.segment)) {
+			if !tt.segment.InMainPart(node) && tt.segment.HasMainPartWithout(node) {
+				got = append(got, node)
+			}
 		}
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("%s: %v, want %v", name, got, tt.want)

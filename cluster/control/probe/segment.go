@@ -235,11 +235,13 @@ func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port)
 
 	// The last peer may disappear while the port is isolated. That does not repair the port.
 	stillIsolated := len(segment) == 1 && p.isolated
-	if stillIsolated || !segment.HasMainPart() {
+	inMainPart := segment.InMainPart(s.opts.Node)
+	isDecided := inMainPart || segment.HasMainPartWithout(s.opts.Node)
+	if stillIsolated || !isDecided {
 		return true
 	}
 	p.tie = nil
-	if segment.InMainPart(s.opts.Node) {
+	if inMainPart {
 		// A failure shows in the hellos only after the timeout, and in a peer's report one step later.
 		p.markWorking(now.Add(-helloTimeout - 2*helloInterval))
 	} else {

@@ -211,6 +211,24 @@ func TestPortFailsAfterARestartBehindACutLink(t *testing.T) {
 	})
 }
 
+// One of four hosts has a failed port, and another one dies. The holder lags behind the log, so it alone still misses the hellos
+// of the dead host. That must not make the holder think that its own port has failed.
+func TestLaggingHolderIsNotIsolated(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		enableProbes(w)
+		leader := w.awaitLeader()
+		followers := w.Hosts(leader)
+		holder, dying := followers[0], followers[1]
+		mustCall(leader, api.RoleRequest{Node: holder.Name, Role: "learner"})
+		w.Move("g1", holder)
+		w.Unplug(leader)
+		w.stays("g1", holder, 10*time.Second)
+		w.BlockTCP(holder)
+		dying.PowerOff()
+		w.stays("g1", holder, 10*time.Second)
+	})
+}
+
 // The probes of a stalled holder fail because its fence has closed, which says nothing about its network. A partition before
 // the stall closes the fence early, so that the failure is reported while the holder's last report is still current.
 func TestStallIsNotABlackhole(t *testing.T) {
