@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"net/http/httptrace"
 	"sync"
 	"time"
@@ -33,11 +34,14 @@ type Joiner struct {
 	JoinerOptions
 	Changed loop.Topic // notified when Status changes
 
+	// turn selects the member to ask, modulo their number. It starts at random, so that a lagging member cannot refuse every
+	// repetition of a join. Only RequestJoin uses it.
+	turn uint
+
 	mu     sync.Mutex
 	labels map[string]string
 	status JoinStatus
 	asked  bool   // a member received the request, and may have accepted it without responding
-	turns  int    // how many requests askAny has sent
 	logged string // the last refusal that was logged
 }
 
@@ -50,7 +54,7 @@ type JoinStatus struct {
 
 // NewJoiner returns a Joiner. joining is true if the data directory has never been admitted.
 func NewJoiner(o JoinerOptions, joining bool) *Joiner {
-	return &Joiner{JoinerOptions: o, labels: o.Request.Node.Labels, status: JoinStatus{Joining: joining}}
+	return &Joiner{JoinerOptions: o, turn: rand.Uint(), labels: o.Request.Node.Labels, status: JoinStatus{Joining: joining}}
 }
 
 // Status returns the progress of this node's join.
@@ -75,7 +79,7 @@ func (j *Joiner) Stop() {
 }
 
 // RequestJoin asks a member to record this node, its new address or its new labels, unless the state already has them.
-// It is idempotent.
+// It is idempotent. Call it from one goroutine.
 func (j *Joiner) RequestJoin(ctx context.Context) {
 	r := j.Request
 	self := j.entry()
@@ -116,8 +120,9 @@ func (j *Joiner) askAny(ctx context.Context, r AdmissionRequest) error {
 	err := errors.New("no other member is known")
 	members := j.Peers.List()
 	for range members {
-		turn := j.takeTurn()
-		err = j.Calls.Call(ctx, members[turn%len(members)].Address, "join", r, nil)
+		j.turn++
+		member := members[j.turn%uint(len(members))]
+		err = j.Calls.Call(ctx, member.Address, "join", r, nil)
 		var refused *trust.CallError
 		if err == nil || errors.As(err, &refused) {
 			j.setAsked(err == nil)
@@ -128,14 +133,6 @@ func (j *Joiner) askAny(ctx context.Context, r AdmissionRequest) error {
 		}
 	}
 	return err
-}
-
-// takeTurn counts a request, and returns the number of earlier ones.
-func (j *Joiner) takeTurn() int {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.turns++
-	return j.turns - 1
 }
 
 func (j *Joiner) setAsked(asked bool) {
