@@ -19,11 +19,17 @@ func (r Report) Health(view *state.State) placement.NodeHealth {
 	return r.HealthFor(view, view.Groups)
 }
 
+// HasWorkingInterface reports whether the node has reported on an interface, and has found no problem with it.
+func (r Report) HasWorkingInterface(name string) bool {
+	problem, reported := r.Interfaces[name]
+	return reported && problem == ""
+}
+
 // hasOnlyChecks reports whether nothing but checks can count against the node. That is true of most nodes, and saves
 // going through a thousand groups for each of them.
 func (r Report) hasOnlyChecks(view *state.State) bool {
 	for name := range view.Catalog().ByInterface {
-		if problem, reported := r.Interfaces[name]; !reported || problem != "" {
+		if !r.HasWorkingInterface(name) {
 			return false
 		}
 	}

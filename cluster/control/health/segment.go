@@ -15,14 +15,17 @@ type Segment map[string][]string
 // InMainPart reports whether node belongs to the main part.
 func (s Segment) InMainPart(node string) bool { return s.reachesMajority(node, "") }
 
-// HasMainPartWithout reports whether another node reaches a majority of the segment even if node does not count. That is false
-// between two nodes, and on a network that passes no broadcasts.
+// IsIsolated reports whether node is outside the main part, and the others form a majority of the whole segment without it. A
+// node can be neither isolated nor in the main part, for example in a pair, or on a network that passes no broadcasts.
 //
-// It is not enough that node is outside the main part. If node lags behind the log, it may be the only one that still misses
-// the hellos of a dead peer.
-func (s Segment) HasMainPartWithout(node string) bool {
+// The second condition protects a node that lags behind the log, which may be the only one that still misses the hellos of a dead
+// peer.
+func (s Segment) IsIsolated(node string) bool {
+	if s.InMainPart(node) {
+		return false
+	}
 	for other := range s {
-		if other != node && s.reachesMajority(other, node) {
+		if s.reachesMajority(other, node) {
 			return true
 		}
 	}

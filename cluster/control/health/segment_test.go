@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestNodesOutsideTheMainPart(t *testing.T) {
+func TestIsolatedNodes(t *testing.T) {
 	for name, tt := range map[string]struct {
 		segment Segment
 		want    []string
@@ -31,7 +31,7 @@ func TestNodesOutsideTheMainPart(t *testing.T) {
 	} {
 		var got []string
 		for _, node := range slices.Sorted(maps.Keys(tt.segment)) {
-			if !tt.segment.InMainPart(node) && tt.segment.HasMainPartWithout(node) {
+			if tt.segment.IsIsolated(node) {
 				got = append(got, node)
 			}
 		}

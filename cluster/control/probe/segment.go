@@ -124,7 +124,7 @@ func (s *Segment) step(ctx context.Context, now time.Time) {
 func (s *Segment) updatePorts(now time.Time, cluster health.Cluster) {
 	own := cluster.Own()
 	wanted := func(iface string) bool {
-		return hasWorkingInterface(&own, iface) && cluster.State.Catalog().Probed[iface] && cluster.SharesMAC(iface) == ""
+		return own.HasWorkingInterface(iface) && cluster.State.Catalog().Probed[iface] && cluster.SharesMAC(iface) == ""
 	}
 	for iface := range s.ports {
 		if !wanted(iface) {
@@ -132,7 +132,7 @@ func (s *Segment) updatePorts(now time.Time, cluster health.Cluster) {
 		}
 	}
 	for iface := range own.Interfaces {
-		if s.ports[iface] != nil || !wanted(iface) || !knowsPeerMACs(cluster, iface) {
+		if s.ports[iface] != nil || !wanted(iface) || !canDetectSharedMAC(cluster, iface) {
 			continue
 		}
 		socket, err := s.opts.Kernel.OpenHelloSocket(iface)
@@ -144,12 +144,12 @@ func (s *Segment) updatePorts(now time.Time, cluster health.Cluster) {
 	}
 }
 
-// knowsPeerMACs reports whether enough peers have reported on an interface to tell if this node shares its MAC address there.
+// canDetectSharedMAC reports whether enough peers have reported on an interface to tell if this node shares its MAC address there.
 //
 // A report may never arrive if a link is cut, so this node does not always wait for all of them. Hosts share a MAC address
 // because their network accepts no other, so every host that can serve the same group needs that address. One such host per
 // group is therefore enough.
-func knowsPeerMACs(cluster health.Cluster, iface string) bool {
+func canDetectSharedMAC(cluster health.Cluster, iface string) bool {
 	if allReportOn(cluster, iface) {
 		return true
 	}
@@ -166,16 +166,11 @@ func knowsPeerMACs(cluster health.Cluster, iface string) bool {
 // peerCanServe reports whether some peer may hold a group, and has reported that its interface iface works.
 func peerCanServe(cluster health.Cluster, iface string, group *state.Group) bool {
 	for name, report := range cluster.Reports() {
-		if name != cluster.Self && hasWorkingInterface(report, iface) && group.Allows(cluster.State.Nodes[name]) {
+		if name != cluster.Self && report.HasWorkingInterface(iface) && group.Allows(cluster.State.Nodes[name]) {
 			return true
 		}
 	}
 	return false
-}
-
-func hasWorkingInterface(report *health.Report, iface string) bool {
-	problem, reported := report.Interfaces[iface]
-	return reported && problem == ""
 }
 
 // allReportOn reports whether every live host has reported the state of an interface. A witness holds nothing, and may be
@@ -236,7 +231,7 @@ func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port)
 	// The last peer may disappear while the port is isolated. That does not repair the port.
 	stillIsolated := len(segment) == 1 && p.isolated
 	inMainPart := segment.InMainPart(s.opts.Node)
-	isDecided := inMainPart || segment.HasMainPartWithout(s.opts.Node)
+	isDecided := inMainPart || segment.IsIsolated(s.opts.Node)
 	if stillIsolated || !isDecided {
 		return true
 	}
@@ -276,7 +271,7 @@ func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cl
 }
 
 // isMissedByMainPart reports whether a peer that shares a group with self misses its hellos and sees no tie. That peer is in
-// a main part with nodes whose reports do not reach this one.
+// a main part, possibly with nodes whose reports do not reach this one.
 func isMissedByMainPart(view *state.State, reports map[string]health.Report, self, iface string) bool {
 	isIsolatedPeer := func(node string) bool {
 		_, isIsolated := reports[node].IsolatedOn[iface]

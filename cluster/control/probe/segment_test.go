@@ -32,7 +32,7 @@ func TestOneReportRulesOutASharedMAC(t *testing.T) {
 		reports := health.NewStore("a", platform.HostClock(), clustertest.ReplicaOf(view).View)
 		receiveReport(t, reports, "a", health.Report{Interfaces: map[string]string{"eth0": ""}})
 		receiveReport(t, reports, "b", health.Report{Interfaces: map[string]string{"eth0": tt.problemOnB}})
-		clustertest.Diff(t, name, tt.want, knowsPeerMACs(reports.Cluster(), "eth0"))
+		clustertest.Diff(t, name, tt.want, canDetectSharedMAC(reports.Cluster(), "eth0"))
 	}
 }
 

@@ -131,7 +131,7 @@ func (p *Peers) Send(to string, message promise.Message) {
 // of new voters from the old ones, and may need them for a quorum.
 //
 // A wrong address is harmless, because a voter grants only if its own log has the request's configuration. Responses must go
-// through Send, which keeps grants from a node that was removed.
+// through Send, which sends nothing to a removed node.
 func (p *Peers) SendRenewal(voter string, renewal promise.RenewMessage) {
 	to := p.Raft.View().Nodes[voter]
 	if to == nil {

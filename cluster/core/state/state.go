@@ -214,13 +214,9 @@ func (s *State) UsedOn(node, check string) bool {
 
 // NeedsInterface reports whether a node may hold a group that has an address on an interface.
 func (s *State) NeedsInterface(node, iface string) bool {
-	n := s.Nodes[node]
-	if n == nil || n.IsWitness() {
-		return false
-	}
 	onInterface := func(address Address) bool { return address.Interface == iface }
 	for _, g := range s.Groups {
-		if slices.ContainsFunc(g.Addresses, onInterface) && g.Excludes(n) == "" {
+		if slices.ContainsFunc(g.Addresses, onInterface) && g.Allows(s.Nodes[node]) {
 			return true
 		}
 	}

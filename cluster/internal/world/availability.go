@@ -393,7 +393,7 @@ func (w *World) mustKeep(holder *Host, g *groupHistory, at time.Time) bool {
 }
 
 // outsideMainPartAt returns when a cut link last put a host outside the main part of its segment, which has more than half
-// of the hosts. Such a host yields to the main part; see health.Segment. The hosts of a pair never yield for this reason.
+// of the hosts. Such a host may yield to the main part; see health.Segment. The hosts of a pair never yield for this reason.
 func (w *World) outsideMainPartAt(h *Host) time.Time {
 	hosts := w.fullNodes()
 	if len(hosts) <= 2 {
