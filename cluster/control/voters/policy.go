@@ -82,7 +82,12 @@ func Wanted(n, limit int) int {
 // safeWithout reports whether the remaining voters would have a working quorum if name stopped voting.
 func safeWithout(members []Member, name string) bool {
 	voters := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.IsVoter })
-	needsDatagrams := len(voters) > 2 // The last voter grants a lease to itself.
+	// If no voter has a lease, a removal cannot cost one. It may even be the cure, because a voter whose disk was rolled back
+	// grants nothing until every lost voter has been removed.
+	isRemoval := slices.ContainsFunc(voters, func(m Member) bool { return m.Name == name && m.Leaving })
+	anyHasLease := slices.ContainsFunc(voters, func(m Member) bool { return m.Live && !m.CutOff })
+	hasNothingToLose := isRemoval && !anyHasLease
+	needsDatagrams := len(voters) > 2 && !hasNothingToLose // The last voter grants a lease to itself.
 	works := map[string]bool{}
 	for _, m := range voters {
 		works[m.Name] = m.Live && !(m.CutOff && needsDatagrams)

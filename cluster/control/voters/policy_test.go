@@ -204,3 +204,17 @@ func TestChangesAreSafeAndEnd(t *testing.T) {
 }
 
 func majority(members []Member) bool { return safeWithout(members, "") }
+
+// Voters that are cut off hold up the removal of another one only while there is a lease to lose.
+func TestRemovalBesideVotersThatAreCutOff(t *testing.T) {
+	for members, want := range map[string]bool{
+		"a:votes,fit,leads b:votes,cut-off c:votes,live,leaving":    false,
+		"a:votes,cut-off,leads b:votes,cut-off c:votes,off,leaving": true,
+		"a:votes,cut-off,leads b:votes,cut-off c:votes,off":         false,
+		"a:votes,cut-off,leads b:votes,off c:votes,off,leaving":     false,
+	} {
+		if got := safeWithout(parse(t, members), "c"); got != want {
+			t.Errorf("%s: safe without c = %t, want %t", members, got, want)
+		}
+	}
+}

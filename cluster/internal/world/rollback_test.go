@@ -74,9 +74,11 @@ func TestRecoveryFromARollbackLasts(t *testing.T) {
 
 // One voter is lost for good, and another is rolled back. The latter waits for the lost voter until an operator removes
 // it. If there is no leader any more, that takes a recovery.
+//
+// Whether the leader survives the double fault depends on the timing of its heartbeats, so that case runs with several seeds.
 func TestOneVoterLostAndOneRolledBack(t *testing.T) {
-	for _, keepsLeader := range []bool{true, false} {
-		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+	for seed, leaderCrashes := range []bool{true, false, false, false, false} {
+		Play(t, Setup{Hosts: 3, Groups: 1, Seed: uint64(seed)}, func(w *World) {
 			leader, rolledBack, lost := roles(w)
 			backup := rolledBack.Snapshot()
 			w.Move("g1", leader)
@@ -86,11 +88,13 @@ func TestOneVoterLostAndOneRolledBack(t *testing.T) {
 			w.Within(5*time.Second, rolledBack.Name+" says what it is waiting for", func() bool {
 				return warns(rolledBack, condition.NoQuorum, "waiting for the voters that are down")
 			})
-			if !keepsLeader {
+			if leaderCrashes {
 				crashAndRestart(leader)
-				w.Sleep(5 * time.Second)
 			}
-			if !try(leader, api.RemoveRequest{Node: lost.Name, Force: true}) {
+			w.Sleep(5 * time.Second) // until a leader without a quorum has stepped down
+			if w.Leader() != nil {
+				mustCall(leader, api.RemoveRequest{Node: lost.Name, Force: true})
+			} else {
 				mustCall(leader, api.RecoverRequest{Yes: true, Lost: []string{lost.Name}, DownFor: time.Minute})
 			}
 			w.Settle()
