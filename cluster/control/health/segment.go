@@ -15,8 +15,8 @@ type Segment map[string][]string
 // InMainPart reports whether node belongs to the main part.
 func (s Segment) InMainPart(node string) bool { return s.reachesMajority(node, "") }
 
-// IsIsolated reports whether node is outside the main part, and the others form a majority of the whole segment without it. A
-// node can be neither isolated nor in the main part, for example in a pair, or on a network that passes no broadcasts.
+// IsIsolated reports whether node is outside the main part, and another node reaches a majority of the segment without it. A
+// node may be neither isolated nor in the main part, for example in a pair, or on a network that passes no broadcasts.
 //
 // The second condition protects a node that lags behind the log, which may be the only one that still misses the hellos of a dead
 // peer.

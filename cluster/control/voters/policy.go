@@ -80,14 +80,15 @@ func Wanted(n, limit int) int {
 }
 
 // safeWithout reports whether the remaining voters would have a working quorum if name stopped voting.
+//
+// If no voter has a lease, the removal of a voter that is down needs only a quorum for Raft. The leases may depend on that
+// removal, because a voter whose disk was rolled back grants none while too many voters are missing.
 func safeWithout(members []Member, name string) bool {
 	voters := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.IsVoter })
-	// If no voter has a lease, a removal cannot cost one. It may even be the cure, because a voter whose disk was rolled back
-	// grants nothing until every lost voter has been removed.
-	isRemoval := slices.ContainsFunc(voters, func(m Member) bool { return m.Name == name && m.Leaving })
-	anyHasLease := slices.ContainsFunc(voters, func(m Member) bool { return m.Live && !m.CutOff })
-	hasNothingToLose := isRemoval && !anyHasLease
-	needsDatagrams := len(voters) > 2 && !hasNothingToLose // The last voter grants a lease to itself.
+	isLostForGood := slices.ContainsFunc(voters, func(m Member) bool { return m.Name == name && m.Leaving && !m.Live })
+	anyHasLease := slices.ContainsFunc(voters, func(m Member) bool { return m.Live && !m.CutOff && !m.Leaving })
+	mayEndOutage := isLostForGood && !anyHasLease
+	needsDatagrams := len(voters) > 2 && !mayEndOutage // The last voter grants a lease to itself.
 	works := map[string]bool{}
 	for _, m := range voters {
 		works[m.Name] = m.Live && !(m.CutOff && needsDatagrams)

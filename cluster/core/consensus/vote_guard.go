@@ -22,7 +22,7 @@ type VoteGuard struct {
 	disk      Disk
 
 	mu         sync.Mutex
-	baseline   LogPosition // the disk's position at startup, or at its last recovery from a rollback
+	baseline   LogPosition // the disk's position at startup, or after it last caught up from a rollback
 	verified   bool        // the peers have responded or timed out
 	complete   bool        // enough voters responded that remembered covers everything this disk ever had
 	remembered LogPosition // the most that this disk had, or may have had, according to the peers

@@ -34,8 +34,8 @@ type Joiner struct {
 	JoinerOptions
 	Changed loop.Topic // notified when Status changes
 
-	// turn selects the member to ask, modulo their number. It starts at random, so that a lagging member cannot refuse every
-	// repetition of a join. Only RequestJoin uses it.
+	// turn selects the member to ask, modulo their number. It starts at a random value, so that repeated joins do not always
+	// ask the same lagging member first. Only RequestJoin uses it.
 	turn uint
 
 	mu     sync.Mutex

@@ -75,7 +75,7 @@ func TestRecoveryFromARollbackLasts(t *testing.T) {
 // One voter is lost for good, and another is rolled back. The latter waits for the lost voter until an operator removes
 // it. If there is no leader any more, that takes a recovery.
 //
-// Whether the leader survives the double fault depends on the timing of its heartbeats, so that case runs with several seeds.
+// A leader that does not crash may still step down, depending on the timing of its heartbeats. Several seeds cover both outcomes.
 func TestOneVoterLostAndOneRolledBack(t *testing.T) {
 	for seed, leaderCrashes := range []bool{true, false, false, false, false} {
 		Play(t, Setup{Hosts: 3, Groups: 1, Seed: uint64(seed)}, func(w *World) {
