@@ -212,6 +212,9 @@ func TestRemovalBesideVotersThatAreCutOff(t *testing.T) {
 		"a:votes,cut-off,leads b:votes,cut-off c:votes,off,leaving": true,
 		"a:votes,cut-off,leads b:votes,cut-off c:votes,off":         false,
 		"a:votes,cut-off,leads b:votes,off c:votes,off,leaving":     false,
+
+		// The voters ignore the renewals of a leaving node, so node d has no lease either.
+		"a:votes,cut-off,leads b:votes,cut-off c:votes,off,leaving d:votes,live,leaving": true,
 	} {
 		if got := safeWithout(parse(t, members), "c"); got != want {
 			t.Errorf("%s: safe without c = %t, want %t", members, got, want)
