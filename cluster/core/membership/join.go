@@ -16,6 +16,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/loop"
+	"vipd/storage"
 )
 
 // JoinerOptions configure a Joiner.
@@ -120,8 +121,7 @@ func (j *Joiner) askAny(ctx context.Context, r AdmissionRequest) error {
 	err := errors.New("no other member is known")
 	members := j.Peers.List()
 	for range members {
-		j.turn++
-		member := members[j.turn%uint(len(members))]
+		member := j.nextMember(members)
 		err = j.Calls.Call(ctx, member.Address, "join", r, nil)
 		var refused *trust.CallError
 		if err == nil || errors.As(err, &refused) {
@@ -133,6 +133,12 @@ func (j *Joiner) askAny(ctx context.Context, r AdmissionRequest) error {
 		}
 	}
 	return err
+}
+
+// nextMember passes the turn to the next of members, and returns that member. The list must not be empty.
+func (j *Joiner) nextMember(members []storage.Peer) storage.Peer {
+	j.turn++
+	return members[j.turn%uint(len(members))]
 }
 
 func (j *Joiner) setAsked(asked bool) {
