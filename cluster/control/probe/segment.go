@@ -146,7 +146,7 @@ func (s *Segment) updatePorts(now time.Time, cluster health.Cluster) {
 
 // canDetectSharedMAC reports whether enough peers have reported on an interface to tell if this node shares its MAC address there.
 //
-// A report may never arrive if a link is cut, so this node does not always wait for all of them. Hosts share a MAC address
+// A report may never arrive if a link is cut, so this node does not always wait for every peer. Hosts share a MAC address
 // because their network accepts no other, so every host that can serve the same group needs that address. One such host per
 // group is therefore enough.
 func canDetectSharedMAC(cluster health.Cluster, iface string) bool {
@@ -154,9 +154,10 @@ func canDetectSharedMAC(cluster health.Cluster, iface string) bool {
 		return true
 	}
 	view := cluster.State
-	for _, ip := range view.Catalog().ByInterface[iface] {
-		group := view.GroupOf(ip)
-		if group.Allows(view.Nodes[cluster.Self]) && !peerCanServe(cluster, iface, group) {
+	self := view.Nodes[cluster.Self]
+	for _, group := range view.Groups {
+		mayServeHere := group.UsesInterface(iface) && group.Allows(self)
+		if mayServeHere && !peerCanServe(cluster, iface, group) {
 			return false
 		}
 	}

@@ -10,7 +10,8 @@ import (
 	"vipd/cluster/platform"
 )
 
-// Node a has a report from b, but none from c. It may send hellos only if b's report rules out that a shares c's MAC address.
+// The local node, "a", has a report from node b but none from node c. The local node may send hellos only if that one report
+// shows that it does not share c's MAC address.
 func TestOneReportRulesOutASharedMAC(t *testing.T) {
 	for name, tt := range map[string]struct {
 		webNodes, uplinkNodes []string

@@ -116,6 +116,11 @@ func (g *Group) NeedsConflictProbe() bool { return g.Probe && g.VRRP == nil }
 // FallsBack reports whether nodes without quorum elect a holder for the group by VRRP.
 func (g *Group) FallsBack() bool { return g.OnQuorumLoss == QuorumLossVRRP }
 
+// UsesInterface reports whether the group has an address on an interface.
+func (g *Group) UsesInterface(iface string) bool {
+	return slices.ContainsFunc(g.Addresses, func(address Address) bool { return address.Interface == iface })
+}
+
 // IPs returns the group's addresses without prefix lengths, in specification order.
 func (g *Group) IPs() []netip.Addr {
 	ips := make([]netip.Addr, len(g.Addresses))

@@ -214,9 +214,12 @@ func (s *State) UsedOn(node, check string) bool {
 
 // NeedsInterface reports whether a node may hold a group that has an address on an interface.
 func (s *State) NeedsInterface(node, iface string) bool {
-	onInterface := func(address Address) bool { return address.Interface == iface }
+	n := s.Nodes[node]
+	if n == nil || n.IsWitness() {
+		return false
+	}
 	for _, g := range s.Groups {
-		if slices.ContainsFunc(g.Addresses, onInterface) && g.Allows(s.Nodes[node]) {
+		if g.UsesInterface(iface) && g.Allows(n) {
 			return true
 		}
 	}
