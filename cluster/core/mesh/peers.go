@@ -133,15 +133,15 @@ func (p *Peers) Send(to string, message promise.Message) {
 // A wrong address is harmless, because a voter grants only if its own log has the request's configuration. Responses must go
 // through Send, which sends nothing to a removed node.
 func (p *Peers) SendRenewal(voter string, renewal promise.RenewMessage) {
-	to := p.Raft.View().Nodes[voter]
-	if to == nil {
-		found, _ := p.Gossip.Find(voter) // Gossip may be wrong about a failure, so the last known address counts.
-		if found.Addr == "" {
-			return
-		}
-		to = &state.Node{Name: voter, Gossip: found.Addr}
+	data := promise.MarshalMessage(renewal)
+	if n := p.Raft.View().Nodes[voter]; n != nil {
+		p.send(n, data)
+		return
 	}
-	p.send(to, promise.MarshalMessage(renewal))
+	// Gossip may be wrong about a failure, so the last known address counts.
+	if found, _ := p.Gossip.Find(voter); found.Addr != "" {
+		p.sendToAddress(voter, found.Addr, data)
+	}
 }
 
 // SendTo sends a datagram to several members.
@@ -161,11 +161,15 @@ func (p *Peers) SendTo(names []string, message promise.Message) {
 // send sends to the address in the state, and also to the gossiped one if that differs, because the cluster may need
 // this very member's vote to record its new address. Duplicates are harmless.
 func (p *Peers) send(to *state.Node, data []byte) {
-	err := p.Gossip.Send(to.Gossip, data)
+	p.sendToAddress(to.Name, to.Gossip, data)
 	if now, alive := p.Gossip.Find(to.Name); alive && now.Addr != to.Gossip && now.Meta.DataDirID == to.DataDirID {
-		err = p.Gossip.Send(now.Addr, data)
+		p.sendToAddress(to.Name, now.Addr, data)
 	}
-	if err != nil {
-		p.Log.Debug("send a datagram", "to", to.Name, "error", err)
+}
+
+// sendToAddress only logs an error, because senders expect datagrams to get lost.
+func (p *Peers) sendToAddress(name, address string, data []byte) {
+	if err := p.Gossip.Send(address, data); err != nil {
+		p.Log.Debug("send a datagram", "to", name, "error", err)
 	}
 }
