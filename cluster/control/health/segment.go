@@ -18,8 +18,8 @@ func (s Segment) InMainPart(node string) bool { return s.reachesMajority(node, "
 // IsIsolated reports whether node is outside the main part, and another node reaches a majority of the segment without it. A
 // node may be neither isolated nor in the main part, for example in a pair, or on a network that passes no broadcasts.
 //
-// The second condition protects a node that lags behind the log, which may be the only one that still misses the hellos of a dead
-// peer.
+// The second condition protects a node that lags behind the log. The other nodes stop listing a dead peer as missing once its
+// failure is committed, so the lagging node seems to be the only one that cannot hear that peer.
 func (s Segment) IsIsolated(node string) bool {
 	if s.InMainPart(node) {
 		return false
@@ -32,8 +32,8 @@ func (s Segment) IsIsolated(node string) bool {
 	return false
 }
 
-// reachesMajority reports whether node exchanges hellos with a majority of the segment. ignored, which may be empty, does not
-// count toward that majority.
+// reachesMajority reports whether node exchanges hellos with a majority of the segment. The peer named by ignored, if any,
+// does not count toward that majority.
 func (s Segment) reachesMajority(node, ignored string) bool {
 	connected := 0
 	for peer, missing := range s {

@@ -582,7 +582,7 @@ func (w *World) linksHaveCostALease(h *Host) bool {
 }
 
 // cutAt returns when a host was last cut off from one of others, in either direction. The caller holds mu.
-func (w *World) cutAt(h *Host, others []*Host) (at time.Time) {
+func (w *World) cutAt(h *Host, others []*Host) time.Time {
 	return w.history.cutAt.latestBetween(h, others)
 }
 

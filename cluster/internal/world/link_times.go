@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// linkTimes records the time of the latest event on each link, in whichever direction the event happened.
+// linkTimes records when an event, such as a cut or a TCP retransmission, last happened on each link, in either direction.
 type linkTimes map[linkKey]time.Time
 
 // linkKey consists of the IPv4 addresses of two hosts. It is small because the availability check looks up every link of every

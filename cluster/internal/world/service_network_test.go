@@ -211,8 +211,8 @@ func TestPortFailsAfterARestartBehindACutLink(t *testing.T) {
 	})
 }
 
-// One of four hosts has a failed port, and another one dies. The holder lags behind the log, so it alone still misses the hellos
-// of the dead host. That must not make the holder think that its own port has failed.
+// One of four hosts has a failed port, and another one dies. The others stop listing the dead host as missing once its failure is
+// committed, but the holder lags behind the log and keeps listing it. The holder must not conclude that its own port has failed.
 func TestLaggingHolderIsNotIsolated(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		enableProbes(w)
