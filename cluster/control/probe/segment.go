@@ -305,10 +305,13 @@ func peerTests(view *state.State, reports map[string]health.Report, self, iface 
 
 // shareGroup reports whether both nodes may hold some group that has an address on iface.
 func shareGroup(view *state.State, iface, a, b string) bool {
-	return slices.ContainsFunc(view.Catalog().ByInterface[iface], func(ip netip.Addr) bool {
-		group := view.GroupOf(ip)
-		return group.Allows(view.Nodes[a]) && group.Allows(view.Nodes[b])
-	})
+	nodeA, nodeB := view.Nodes[a], view.Nodes[b]
+	for _, group := range view.Groups {
+		if group.UsesInterface(iface) && group.Allows(nodeA) && group.Allows(nodeB) {
+			return true
+		}
+	}
+	return false
 }
 
 // neighbors returns hosts that should reply on iface: the gateways, and then the hosts that this one talked to most

@@ -10,8 +10,8 @@ import (
 	"vipd/cluster/platform"
 )
 
-// The local node, "a", has a report from node b but none from node c. The local node may send hellos only if that one report
-// shows that it does not share c's MAC address.
+// The local node, "a", has a report from node b but none from node c. The local node may send hellos only if b's report
+// shows that nodes a and c do not share a MAC address.
 func TestOneReportRulesOutASharedMAC(t *testing.T) {
 	for name, tt := range map[string]struct {
 		webNodes, uplinkNodes []string
@@ -43,4 +43,18 @@ func receiveReport(t *testing.T, store *health.Store, node string, report health
 	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
 	store.Receive(promise.ReportMessage{Node: node, Seq: 1, Body: body})
+}
+
+// Two groups have the same link-local address on different interfaces. Only the group on the interface in question counts.
+func TestShareGroupWithALinkLocalAddress(t *testing.T) {
+	inside := clustertest.Group("inside", "fe80::1/64")
+	inside.Together = "router"
+	outside := clustertest.Group("outside", "fe80::1/64")
+	outside.Together = "router"
+	outside.Addresses[0].Interface = "eth1"
+	outside.Nodes = []string{"a"}
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(inside, outside))
+
+	clustertest.Diff(t, "a group is shared on eth0", true, shareGroup(view, "eth0", "a", "b"))
+	clustertest.Diff(t, "a group is shared on eth1", false, shareGroup(view, "eth1", "a", "b"))
 }
