@@ -167,9 +167,9 @@ func (p *Peers) send(to *state.Node, data []byte) {
 	}
 }
 
-// sendToAddress only logs an error, because senders expect datagrams to get lost.
+// sendToAddress sends a datagram to one address of a member. A failure is only logged, because any datagram may get lost.
 func (p *Peers) sendToAddress(name, address string, data []byte) {
 	if err := p.Gossip.Send(address, data); err != nil {
-		p.Log.Debug("send a datagram", "to", name, "error", err)
+		p.Log.Debug("send a datagram", "to", name, "address", address, "error", err)
 	}
 }
