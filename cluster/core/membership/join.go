@@ -36,7 +36,7 @@ type Joiner struct {
 	Changed loop.Topic // notified when Status changes
 
 	// turn selects the member to ask, modulo their number. It starts at a random value, so that repeated joins do not always
-	// ask the same lagging member first. Only RequestJoin uses it.
+	// ask the same lagging member first. The field needs no lock, because only RequestJoin's goroutine uses it.
 	turn uint
 
 	mu     sync.Mutex
@@ -135,7 +135,7 @@ func (j *Joiner) askAny(ctx context.Context, r AdmissionRequest) error {
 	return err
 }
 
-// nextMember passes the turn to the next of members, and returns that member. The list must not be empty.
+// nextMember advances the turn and returns the member to ask. The list must not be empty.
 func (j *Joiner) nextMember(members []storage.Peer) storage.Peer {
 	j.turn++
 	return members[j.turn%uint(len(members))]

@@ -216,7 +216,7 @@ func (s *State) UsedOn(node, check string) bool {
 func (s *State) NeedsInterface(node, iface string) bool {
 	n := s.Nodes[node]
 	if n == nil || n.IsWitness() {
-		return false
+		return false // No group allows such a node, so the search can be skipped.
 	}
 	for _, g := range s.Groups {
 		if g.UsesInterface(iface) && g.Allows(n) {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// linkTimes records when an event, such as a cut or a TCP retransmission, last happened on each link, in either direction.
+// linkTimes records the time of the latest event, such as a cut, on each link in either direction. The time may be in the
+// future, as for a pending TCP retransmission.
 type linkTimes map[linkKey]time.Time
 
 // linkKey consists of the IPv4 addresses of two hosts. It is small because the availability check looks up every link of every

@@ -211,8 +211,8 @@ func TestPortFailsAfterARestartBehindACutLink(t *testing.T) {
 	})
 }
 
-// One of four hosts has a failed port, and another one dies. The others stop listing the dead host as missing once its failure is
-// committed, but the holder lags behind the log and keeps listing it. The holder must not conclude that its own port has failed.
+// One of four hosts has a failed port, and another one dies. The holder lags behind the log, so only the holder still lists the
+// dead host as missing after the failure is committed. The holder must not conclude that its own port has failed.
 func TestLaggingHolderIsNotIsolated(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		enableProbes(w)
