@@ -40,6 +40,26 @@ func TestSlowLearnerReplacesDeadVoter(t *testing.T) {
 	})
 }
 
+// Voter c responds to heartbeats, but needs a minute for each write.
+func TestLaggingVoterDelaysAChangeOnlyBriefly(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, _, c := threeVoters(t)
+		c.wrapLogs = func(s raft.LogStore) raft.LogStore { return slowLogs{s, time.Minute} }
+		c.restart()
+		a.propose(joinCommand("d"))
+		// A request fails on each connection from before the restart. The next heartbeat shows that c is responsive.
+		time.Sleep(heartbeatTimeout)
+
+		began := time.Now()
+		a.AwaitReplication("d")
+		diff(t, "the wait before a change of another server", replicationTimeout, time.Since(began))
+
+		began = time.Now()
+		a.AwaitReplication("c")
+		diff(t, "the wait before a change of the lagging voter", 0, time.Since(began))
+	})
+}
+
 func TestDeadLearnerIsNotPromoted(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		a, _, _ := threeVoters(t)

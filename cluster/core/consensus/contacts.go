@@ -17,10 +17,11 @@ type contacts struct {
 }
 
 type contact struct {
-	lastSentAt  time.Time  // when the most recently answered request was sent
-	respondedAt time.Time  // when the latest response arrived
-	isFailing   bool       // the last request got no response
-	responded   loop.Topic // notified on each response
+	lastSentAt   time.Time  // when the most recently answered request was sent
+	respondedAt  time.Time  // when the latest response arrived
+	isFailing    bool       // the last request got no response
+	acknowledged uint64     // the index of the last entry that the peer has acknowledged
+	responded    loop.Topic // notified on each response
 }
 
 // peer returns the record of a peer. The caller holds mu.
@@ -47,6 +48,15 @@ func (c *contacts) record(id raft.ServerID, sentAt time.Time, err error) {
 	}
 }
 
+// recordAcknowledged records that a peer has the leader's log up to an index.
+func (c *contacts) recordAcknowledged(id raft.ServerID, index uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.peer(id)
+	p.acknowledged = index
+	p.responded.Notify()
+}
+
 // reachable reports whether the last request to a peer got a response.
 func (c *contacts) reachable(id raft.ServerID) bool {
 	c.mu.Lock()
@@ -64,12 +74,17 @@ func (c *contacts) respondedWithin(id raft.ServerID, d time.Duration) bool {
 
 // awaitResponse waits until a peer has responded to a request that was sent at or after since.
 func (c *contacts) awaitResponse(ctx context.Context, id raft.ServerID, since time.Time) error {
+	return c.await(ctx, id, func(p *contact) bool { return !p.isFailing && !p.lastSentAt.Before(since) })
+}
+
+// await waits until the record of a peer satisfies done, which is called with mu held.
+func (c *contacts) await(ctx context.Context, id raft.ServerID, done func(*contact) bool) error {
 	c.mu.Lock()
 	p := c.peer(id)
 	c.mu.Unlock()
 	return loop.Await(ctx, func() (bool, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return !p.isFailing && !p.lastSentAt.Before(since), nil
+		return done(p), nil
 	}, &p.responded)
 }

@@ -23,6 +23,9 @@ const (
 	commitTimeout    = time.Second     // between empty appends while the cluster is idle; see announceCommits
 	enqueueTimeout   = time.Second     // for handing a request to a leader that is busy writing
 	transferTimeout  = 2 * time.Second // for a leadership transfer
+
+	// replicationTimeout limits AwaitReplication. The limit covers two round trips, each an eighth of the default lease.
+	replicationTimeout = 250 * time.Millisecond
 )
 
 // Limits of the log. Two snapshots are kept. Unless entries are large, the log reaches back to the older one, so that
@@ -442,6 +445,31 @@ func (n *Node) VoterNames() []string {
 	names := voterNames(n.configuration())
 	slices.Sort(names)
 	return names
+}
+
+// AwaitReplication waits for at most 250 ms until the responsive voters have the leader's whole log. Call it before a change
+// of the configuration, and pass the server to be changed as except, which the wait skips.
+//
+// A voter grants no leases while its log has an uncommitted configuration. Only one append per follower is in flight, so an
+// earlier append prolongs that pause by up to a round trip. That would be the usual case, because most changes follow a
+// command, after which announceCommits appends an empty entry.
+func (n *Node) AwaitReplication(except string) {
+	ctx, cancel := context.WithTimeout(n.transport.ctx, replicationTimeout)
+	defer cancel()
+	hasWholeLog := func(peer *contact) bool {
+		last := n.log.last()
+		// If the last entry changes the state, the empty entry that announces its commit is still to come.
+		return peer.acknowledged >= last.index && peer.acknowledged > last.lastChange
+	}
+	contacts := &n.transport.contacts
+	for _, voter := range n.VoterNames() {
+		id := raft.ServerID(voter)
+		// The leader sends itself no requests, so it never counts as responsive.
+		isResponsive := contacts.reachable(id) && contacts.respondedWithin(id, heartbeatTimeout)
+		if isResponsive && voter != except {
+			_ = contacts.await(ctx, id, hasWholeLog) // A lagging voter must not prevent the change.
+		}
+	}
 }
 
 // AddLearner adds a server that receives the log but does not vote.

@@ -143,6 +143,9 @@ func (t *transport) sendAppend(
 	sentAt := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, dialTarget(id, target), &request, resp)
 	t.contacts.record(id, sentAt, err)
+	if err == nil && resp.Success && !isHeartbeat(args) {
+		t.contacts.recordAcknowledged(id, args.PrevLogEntry+uint64(len(args.Entries)))
+	}
 	return err
 }
 

@@ -187,6 +187,7 @@ func (c *Configuration) checkRemoval(name string) error {
 func (c *Configuration) AddLearner(name string) error {
 	c.changing.Lock()
 	defer c.changing.Unlock()
+	c.options.Raft.AwaitReplication(name)
 	node := c.options.Raft.View().Nodes[name]
 	if node == nil || node.Leaving {
 		return fmt.Errorf("add %s: %w", name, state.ErrUnknownNode)
@@ -198,6 +199,7 @@ func (c *Configuration) AddLearner(name string) error {
 func (c *Configuration) Promote(name string) error {
 	c.changing.Lock()
 	defer c.changing.Unlock()
+	c.options.Raft.AwaitReplication(name)
 	node := c.options.Raft.View().Nodes[name]
 	switch {
 	case node == nil || c.options.Raft.Servers()[name] != state.Learner:
@@ -212,6 +214,7 @@ func (c *Configuration) Promote(name string) error {
 func (c *Configuration) Demote(name string) error {
 	c.changing.Lock()
 	defer c.changing.Unlock()
+	c.options.Raft.AwaitReplication(name)
 	if !c.MayChangeVoters() {
 		return fmt.Errorf("demote %s: %w", name, ErrTooEarly)
 	}
@@ -222,6 +225,7 @@ func (c *Configuration) Demote(name string) error {
 func (c *Configuration) Remove(name string) error {
 	c.changing.Lock()
 	defer c.changing.Unlock()
+	c.options.Raft.AwaitReplication(name)
 	switch node := c.options.Raft.View().Nodes[name]; {
 	case node != nil && !node.Leaving:
 		return fmt.Errorf("%w: %s is not leaving", state.ErrInvalid, name)

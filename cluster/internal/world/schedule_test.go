@@ -12,7 +12,7 @@ import (
 var fixedSeeds = []uint64{
 	1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12,
 	3129, 10137, 105012, 700127, 900381, 940187, 2700167, 12730024, 14120032, 16600029, 20002053, 25507053, 26507035,
-	28005027, 28504017, 30501032, 31510049,
+	28005027, 28504017, 30501032, 31510049, 38010000,
 }
 
 // All three guarantees hold under random faults and commands, and the cluster recovers when the faults end.

@@ -20,6 +20,13 @@ func (w *World) awaitLog(text string) {
 	w.Within(3*time.Second, "a host logs "+text, func() bool { return strings.Count(w.journal.String(), text) > before })
 }
 
+// awaitNextConfiguration returns at most 3 ms after a host has stored another configuration in its log.
+func (w *World) awaitNextConfiguration(h *Host) {
+	node := h.Node().RunningMember().Raft
+	before := node.NewestConfig()
+	w.Within(3*time.Second, h.Name+" stores a configuration", func() bool { return node.NewestConfig() > before })
+}
+
 // promote asks the leader to promote a learner, and returns when the leader begins to. The leader then demotes another
 // voter.
 func (w *World) promote(learner *Host) {
@@ -57,7 +64,7 @@ func TestLeaderDiesDuringDemotion(t *testing.T) {
 		w.Sleep(state.LAN.Lease - 150*time.Millisecond) // the demotion follows one lease after the promotion
 		w.CutPath(leader, stays)
 		w.CutPath(leader, learner)
-		w.awaitLog("demoting a voter to learner")
+		w.awaitNextConfiguration(leader)
 		w.Sleep(20 * time.Millisecond)
 		leader.PowerOff()
 		w.stays("g1", stays, electionTime)
@@ -95,7 +102,7 @@ func TestWitnessLeadsAfterItsRemovalIsLost(t *testing.T) {
 		w.Sleep(voterChangeTime)
 		repair := w.CutPath(leader, other)
 		w.inBackground(func() { try(leader, api.RemoveRequest{Node: witness.Name, Force: true}) })
-		w.awaitLog("removing a member from the configuration")
+		w.awaitNextConfiguration(leader)
 		w.Sleep(20 * time.Millisecond)
 		leader.PowerOff()
 		witness.PowerOff()
@@ -303,4 +310,37 @@ func TestSingleVoterPromotesRemoteWitness(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The voters stop granting leases during every change of the configuration, even one that only adds or removes a learner. With
+// a remote voter and the profile `fast`, the holder's lease outlasts that pause only if the change does not queue behind other
+// entries. The holder keeps serving, wherever a change falls between two renewals.
+func TestMembershipChangesWithARemoteVoter(t *testing.T) {
+	need.Time(t)
+	const latency = 15 * time.Millisecond
+	for _, isLeaderRemote := range []bool{true, false} {
+		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+			leader, holder, changed := roles(w)
+			remote := holder
+			if isLeaderRemote {
+				remote = leader
+			}
+			w.Delay(w.Hosts(remote), []*Host{remote}, latency)
+			w.Delay([]*Host{remote}, w.Hosts(remote), latency)
+			holder.SlowDisk(10 * time.Millisecond)
+			setProfile(w, holder, state.Fast)
+
+			toLearner := func() { mustCall(holder, api.RoleRequest{Node: changed.Name, Role: "learner"}) }
+			toVoter := func() { mustCall(holder, api.RoleRequest{Node: changed.Name, Role: "voter"}) }
+			leave := func() { mustCall(changed, api.LeaveRequest{}) }
+			remove := func() { mustCall(holder, api.RemoveRequest{Node: changed.Name, Force: true}) }
+			join := func() { w.joinWith(changed, w.token(holder)) }
+			for offset := time.Duration(0); offset < state.Fast.Renew; offset += state.Fast.Renew / 10 {
+				for _, change := range []func(){toLearner, toVoter, remove, join, toLearner, leave, join} {
+					w.stays("g1", holder, 2*time.Second+offset)
+					change()
+				}
+			}
+		})
+	}
 }
