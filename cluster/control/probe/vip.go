@@ -191,7 +191,7 @@ func (p *VIP) probe(
 	ctx context.Context, now time.Time, cluster health.Cluster, reports map[string]health.Report, on path, ips []netip.Addr,
 ) {
 	view := cluster.State
-	replies := p.resolve(ctx, view, on.iface, ips)
+	replies := p.resolve(ctx, view, on.iface, ips, requestsPerProbe-1)
 	expected := cluster.MACs()
 	replied := func(ip netip.Addr) bool { return health.ContainsMAC(expected, replies[ip]) }
 
@@ -204,6 +204,10 @@ func (p *VIP) probe(
 		if mac != nil {
 			expected = append(expected, mac) // with proxy ARP, a router replies for the holder and for its virtual IPs
 		}
+		// The last request is sent only after the holder's own address has been tried. Otherwise an outage that ends during
+		// the probe would look like a network that drops only the virtual IPs.
+		lateReplies := p.resolve(ctx, view, on.iface, withoutReply(ips, replies), 1)
+		maps.Copy(replies, lateReplies)
 	}
 
 	interval := max(vipInterval,
@@ -231,7 +235,7 @@ func (p *VIP) probe(
 // fail counts a failed probe.
 func (s *probeState) fail(now time.Time, result health.ProbeResult) {
 	if s.failure.Result == health.HolderUnreachable && result != health.HolderUnreachable {
-		s.streak = 0 // the network may have come back in the middle of this probe
+		s.streak = 0 // Probes that could not reach the holder do not count against it.
 	}
 	s.streak++
 	if s.streak == 1 {
@@ -244,14 +248,15 @@ func (s *probeState) fail(now time.Time, result health.ProbeResult) {
 	}
 }
 
-// resolve returns the MAC address of the host that replies for each address. It omits addresses without a reply.
+// resolve returns the MAC address of the host that replies for each address. It sends up to maxRequests requests per address,
+// and omits addresses without a reply.
 func (p *VIP) resolve(
-	ctx context.Context, view *state.State, iface string, ips []netip.Addr,
+	ctx context.Context, view *state.State, iface string, ips []netip.Addr, maxRequests int,
 ) map[netip.Addr]net.HardwareAddr {
 	replies := map[netip.Addr]net.HardwareAddr{}
 	virtual := view.VirtualAddresses()
-	for range requestsPerProbe {
-		missing := slices.DeleteFunc(slices.Clone(ips), func(ip netip.Addr) bool { return replies[ip] != nil })
+	for range maxRequests {
+		missing := withoutReply(ips, replies)
 		if len(missing) == 0 {
 			break
 		}
@@ -265,6 +270,11 @@ func (p *VIP) resolve(
 		}
 	}
 	return replies
+}
+
+// withoutReply returns the addresses in ips that have no entry in replies.
+func withoutReply(ips []netip.Addr, replies map[netip.Addr]net.HardwareAddr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(ips), func(ip netip.Addr) bool { return replies[ip] != nil })
 }
 
 // channel is an address family on an interface.
@@ -292,7 +302,7 @@ func byFamily(ips []netip.Addr) [][]netip.Addr {
 // resolveHolder returns the MAC address that replies for the holder's own address, or nil.
 func (p *VIP) resolveHolder(ctx context.Context, view *state.State, on path) net.HardwareAddr {
 	for _, ip := range view.Nodes[on.holder].IPs() {
-		if mac := p.resolve(ctx, view, on.iface, []netip.Addr{ip})[ip]; mac != nil {
+		if mac := p.resolve(ctx, view, on.iface, []netip.Addr{ip}, requestsPerProbe)[ip]; mac != nil {
 			return mac
 		}
 	}

@@ -65,7 +65,7 @@ func TestVIPProbeResults(t *testing.T) {
 		"only pings to the VIP are dropped":         {always(healthy), failure(health.PingsDropped), ownA + " "},
 		"all pings are dropped":                     {always(healthy), nil, ""},
 		"some replies are lost":                     {[]hosts{{}, {}, healthy, {}, {}}, nil, ""},
-		"the network recovers between two requests": {[]hosts{{}, {}, {}, {ownA: a}}, nil, ""},
+		"the holder recovers before its virtual IP": {[]hosts{{}, {}, {}, {ownA: a}}, nil, ""},
 		"the switch drops the VIP":                  {always(hosts{ownA: a}), failure(health.Dropped), ""},
 		"the holder is unreachable":                 {always(hosts{ownC: c}), failure(health.HolderUnreachable), ""},
 		"all hosts are unreachable":                 {always(hosts{}), failure(health.HolderUnreachable), ""},

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/control/health"
+	"vipd/cluster/loop"
 	"vipd/e2e/need"
 )
 
@@ -244,6 +246,26 @@ func TestStallIsNotABlackhole(t *testing.T) {
 			w.Sleep(stall)
 			resume()
 			w.Sleep(8 * time.Second)
+		}
+	})
+}
+
+// A link fails briefly in three successive ticks, so that three probes in a row can begin during an outage and then find the
+// holder's own address reachable. The group stays, wherever the outages fall between two probes.
+func TestFlappingLinkIsNotABlackhole(t *testing.T) {
+	const outage = 350 * time.Millisecond // longer than three requests, but shorter than a whole probe
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		enableProbes(w)
+		holder := w.Holder("g1")
+		prober := w.Hosts(holder)[0]
+		for range 20 { // Each round begins 100 ms later within the probes' interval of 2 s.
+			for range health.ProbeFailureThreshold {
+				repair := w.CutDirection([]*Host{prober}, []*Host{holder})
+				w.stays("g1", holder, outage)
+				repair()
+				w.stays("g1", holder, loop.Tick-outage)
+			}
+			w.stays("g1", holder, 5*time.Second+100*time.Millisecond)
 		}
 	})
 }
