@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +74,30 @@ func TestFormCluster(t *testing.T) {
 	if result, err := api.Call(s.Wait(), two.Client, api.InitRequest{}); err != nil || !result.Already ||
 		result.Cluster != first.Cluster {
 		t.Errorf("init on a member must change nothing: %+v, %v", result, err)
+	}
+}
+
+// `vipctl join` also reconnects a member, for example after a missed rotation of the secret. That must not reset its role.
+func TestJoinKeepsTheRoleOfAMember(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 3)
+	leader := s.leader()
+	member := s.follower()
+	_, err := api.Call(s.Wait(), leader.Client, api.RoleRequest{Node: member.Name, Role: "witness"})
+	s.Must(err)
+	token, err := api.Call(s.Wait(), leader.Client, api.TokenRequest{})
+	s.Must(err)
+
+	bin, err := harness.Binaries(s.Context())
+	s.Must(err)
+	join := exec.CommandContext(s.Wait(), filepath.Join(bin, "vipctl"), "--socket", member.Socket, "join", "-")
+	join.Stdin = strings.NewReader(token.Token)
+	if out, err := join.CombinedOutput(); err != nil {
+		t.Fatalf("vipctl join: %v\n%s", err, out)
+	}
+
+	if role := s.roles(leader)[member.Name]; role != "witness" {
+		t.Errorf("%s is a %s after vipctl join, want it to remain a witness", member, role)
 	}
 }
 

@@ -19,7 +19,8 @@ type InitRequest struct {
 // JoinRequest adds this node to a cluster.
 type JoinRequest struct {
 	Token string `json:"token"`
-	Role  string `json:"role,omitempty"` // voter, learner, witness or auto; empty means auto
+	// Role is voter, learner, witness or auto. If it is empty, a new node gets auto and a member keeps its role.
+	Role string `json:"role,omitempty"`
 	// Force joins even if another program, such as keepalived, runs VRRP on this host.
 	Force bool `json:"force,omitempty"`
 }

@@ -53,12 +53,13 @@ up with the Raft log and, if the cluster needs another voter, has been promoted.
 The token is a secret, so join reads it from standard input or from a file. It does not accept a
 token on the command line, where every user of this host could see it in the process list.
 
---role sets the role of the node; see vipctl role. If you have only two hosts, see vipctl witness.
+--role sets the role of the node; see vipctl role. Without --role, a new node gets the role auto, and
+a member keeps its role. If you have only two hosts, see vipctl witness.
 
 A node that was removed with vipctl remove can join again in the same way.`,
 		Example: `  ssh n1 vipctl token | vipctl join -
   vipctl join --file /root/token
-  vipctl join - --role witness`,
+  vipctl join - --role learner`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			r.Token, err = c.readToken(cmd.Context(), args, file)
@@ -69,7 +70,7 @@ A node that was removed with vipctl remove can join again in the same way.`,
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "read the token from this file")
-	cmd.Flags().StringVar(&r.Role, "role", "auto", "the role of the node: voter, learner, witness or auto")
+	cmd.Flags().StringVar(&r.Role, "role", "", "the role of the node: voter, learner, witness or auto")
 	cmd.Flags().BoolVar(&r.Force, "force", false, "join even if another VRRP daemon, such as keepalived, is running")
 	return cmd
 }
