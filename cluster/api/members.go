@@ -27,7 +27,8 @@ type JoinRequest struct {
 
 // LeaveRequest removes this node from its cluster.
 type LeaveRequest struct {
-	// Force leaves even if this node is the last member, or if its host has virtual IPs that vipd did not add.
+	// Force leaves even if a group would be down, if this node is the last member, if its host has virtual IPs that vipd
+	// did not add, or if it lacks the current secret or the list of members.
 	Force bool `json:"force,omitempty"`
 }
 

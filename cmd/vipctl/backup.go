@@ -30,9 +30,9 @@ func (c *ctl) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write the cluster's configuration to a file",
-		Long: `backup writes the groups, checks and profile of the cluster to a file with a checksum, for vipctl
-restore. The file also lists the members, for information only. If FILE is -, backup writes to
-standard output.
+		Long: `backup writes the cluster's groups, checks and profile, and the settings of vipctl voters, to a file
+with a checksum, for vipctl restore. The file also lists the members, for information only. If FILE
+is -, backup writes to standard output.
 
 The backup never contains the cluster's secret: nodes that join again get it with a token. Values
 that may be passwords are omitted: VRRP passwords, script arguments and URL queries. restore then
@@ -122,6 +122,8 @@ func (c *ctl) restoreCommand() *cobra.Command {
 		Long: `restore replaces the cluster's groups, checks and profile with those in a file from vipctl backup. If
 FILE is -, it reads standard input. The change is atomic. restore checks the file first, and rejects
 one that is damaged, incomplete, or from a newer version. --dry-run prints what would change.
+
+The settings of vipctl voters are restored too, unless the backup has the defaults.
 
 The cluster may be the original one or a new one, created with vipctl init. restore does not
 change its members or undo a drain, and groups that already exist stay on their nodes. The

@@ -124,12 +124,16 @@ func (c *ctl) leaveCommand() *cobra.Command {
 other nodes, and transfers leadership if the node is the leader. The daemon keeps running, and can
 join again with a new token.
 
-leave requires --force in two cases: if the node is the last member, because the cluster's data
-would be lost; and if the host has a virtual IP that vipd did not add, because removing the fence
-would cause split brain.`,
+Without --force, leave refuses if:
+
+  - a group would be down without this node;
+  - the node is the last member, because the cluster's data would be lost;
+  - the host has a virtual IP that vipd did not add, because removing the fence would cause
+    split brain; or
+  - the node has missed a rotation of the secret, or does not know the other members. After
+    leave --force, run vipctl remove on a member.`,
 		Example: "  vipctl leave",
 	}, &r, func(api.None, paint) string { return "this node has left its cluster\n" })
-	cmd.Flags().BoolVar(&r.Force, "force", false,
-		"leave even as the last member, or if the host has virtual IPs that vipd did not add")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "leave even at the risk of an outage, lost data or split brain")
 	return cmd
 }

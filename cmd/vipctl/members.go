@@ -70,8 +70,11 @@ func (c *ctl) roleCommand() *cobra.Command {
 
   voter     it always votes; if it fails, no other member replaces it
   learner   it can hold addresses, and does not vote unless no other host can
-  witness   it votes, but never holds addresses; use it as the third voter beside two nodes
+  witness   it votes, but never holds addresses
   auto      the cluster decides; see vipctl voters
+
+A host that gets the role witness keeps the cluster secret, and with it full control of the cluster.
+To add a witness that never has the secret, use vipctl witness.
 
 role returns when the change is complete. Only one voter changes at a time, and groups stay on their
 nodes.`,

@@ -99,7 +99,10 @@ WHILE THE CLUSTER IS PAUSED, NO NODE TAKES OVER FROM A HOLDER THAT FAILS OR STOP
 down until it returns or you move them. Leases still prevent split brain.
 
 vipctl move and vipctl drain keep working, also for the groups of a failed holder, and new groups
-still get a holder. To change the reason or the duration, run pause again.`,
+still get a holder.
+
+Running pause again replaces both the reason and the duration. Without --for, the new pause lasts
+until vipctl resume.`,
 		Example: "  vipctl pause --reason 'switch replaced' --for 2h\n  vipctl resume",
 	}, &r, pauseResultText)
 	cmd.Flags().StringVar(&r.Reason, "reason", "", "the reason, shown by status")

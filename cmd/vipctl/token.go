@@ -23,8 +23,10 @@ tokens.
 Whoever uses the token first gains full control of the cluster, so treat it like a password.
 
 With --with-secret, the token contains the cluster secret itself. Such a token never expires, is not
-listed, and cannot be revoked except by vipctl secret rotate. It is the only kind of token that you
-can create without a quorum.`,
+listed, and cannot be revoked except by vipctl secret rotate.
+
+An ordinary token that is created without a quorum admits no new node. It only tells existing
+members where to find this one.`,
 		Example: `  vipctl token
   vipctl token | ssh n2 vipctl join -
   vipctl token --reusable --ttl 10m`,
