@@ -157,7 +157,7 @@ groups:
     virtual_mac_name: inside
 
 # Each node runs the health checks of the groups that it may hold. A check has a name and exactly
-# one of the keys http, tcp, process, script, interface, bond, ping, arp and file.
+# one of the keys http, dns, tcp, process, script, interface, bond, ping, arp and file.
 checks:
 - name: nginx
   # Succeeds if the URL responds with the expected status. The long form accepts:
@@ -222,5 +222,6 @@ checks:
 # Succeeds if the address replies to ARP or neighbour discovery. The interface needs no address.
 - {name: router, arp: {address: 192.0.2.1, interface: eth0}}
 # Multiplies the number in the file by the weight (default 1), and adds the result to the node's
-# priority. If the result is -254 or less, the node cannot hold the group.
+# priority. If the result is -254 or less, the node cannot hold the group. With weight 0, any number
+# other than 0 has that effect.
 - {name: maintenance, file: /run/maintenance}

@@ -30,7 +30,8 @@ gossip_port: 7956
 cluster_port: 7957
 
 # The directory for the node's identity, the cluster secret and the Raft log: an absolute path on a local disk. If you
-# delete it, the node has to join the cluster again.
+# delete it, the node has to join the cluster again. vipd-guard.service and vipd-bonds.service name the default path in
+# ConditionPathExists and RequiresMountsFor. If you change the path, override those too, or systemd skips both units.
 data_dir: /var/lib/vipd
 
 # The unix socket that vipctl connects to: an absolute path of at most 107 bytes. Anyone who can open it may read the
@@ -41,7 +42,8 @@ socket: /run/vipd/vipd.sock
 # The owner of the socket, by name or ID. Setting another user requires root or CAP_CHOWN. Default: the daemon's user.
 #socket_owner: root
 
-# The group of the socket, by name or ID. Default: the daemon's group.
+# The group of the socket, by name or ID. Unless the daemon runs as root, it starts only if its user belongs to that
+# group: run `usermod -aG GROUP vipd` first. Default: the daemon's group.
 #socket_group: adm
 
 # The mode of the socket, in octal and in quotes. Opening the socket requires write permission. The owner must have read
