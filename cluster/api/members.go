@@ -27,8 +27,8 @@ type JoinRequest struct {
 
 // LeaveRequest removes this node from its cluster.
 type LeaveRequest struct {
-	// Force leaves even if a group would be down, if this node is the last member, if its host has virtual IPs that vipd
-	// did not add, or if it lacks the current secret or the list of members.
+	// Force makes the node leave even at the risk of an outage, lost data or split brain. `vipctl leave --help` lists
+	// the cases in which the request is otherwise refused.
 	Force bool `json:"force,omitempty"`
 }
 
