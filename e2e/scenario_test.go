@@ -3,9 +3,11 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -160,6 +162,18 @@ func (s *scenario) ip(n *harness.Node, args ...string) string {
 		s.Fatalf("%s: ip %v: %v: %s", n, args, err, out)
 	}
 	return string(bytes.TrimSpace(out))
+}
+
+// awaitCarrier waits until an interface of a node's host is operational. The kernel updates that state from a work
+// queue, which on a busy machine runs well after `ip link set up` has returned.
+func (s *scenario) awaitCarrier(n *harness.Node, link string) {
+	s.Helper()
+	s.Await(link+" of "+n.Name+" has a carrier", func(context.Context) error {
+		if shown := s.ip(n, "link", "show", "dev", link); !strings.Contains(shown, "state UP") {
+			return errors.New(shown)
+		}
+		return nil
+	})
 }
 
 // hasAddress reports whether an address is configured on a node's host, even if the fence blocks it.

@@ -195,6 +195,7 @@ func TestUnknownInterface(t *testing.T) {
 	s.ip(s.Nodes[2], "link", "add", "lan7", "type", "veth", "peer", "name", "lan7b")
 	s.ip(s.Nodes[2], "link", "set", "lan7", "up")
 	s.ip(s.Nodes[2], "link", "set", "lan7b", "up")
+	s.awaitCarrier(s.Nodes[2], "lan7")
 	groupOn := func(name, ifi, addr string) state.Group {
 		g := harness.Group(name, addr)
 		g.Interface = ifi

@@ -84,6 +84,7 @@ func TestCarrier(t *testing.T) {
 		}
 		return out
 	}
+	poll.Until(t, "connected at the start", func() bool { return reaches(t, h, l.Client) })
 	if err := h.Cut(); err != nil {
 		t.Fatal(err)
 	}

@@ -113,6 +113,21 @@ func (l *lab) wire(tb testing.TB, name string, other netns.NsHandle) {
 			return nil
 		})
 	}
+	awaitCarrier(tb, l.host, name)
+	awaitCarrier(tb, other, name)
+}
+
+// awaitCarrier waits until an interface transmits. Until the kernel has processed the carrier, it silently drops frames.
+func awaitCarrier(tb testing.TB, ns netns.NsHandle, name string) {
+	tb.Helper()
+	handle, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
+	check(tb, err)
+	defer handle.Close()
+	poll.Until(tb, name+" has a carrier", func() bool {
+		link, err := handle.LinkByName(name)
+		check(tb, err)
+		return link.Attrs().OperState == netlink.OperUp
+	})
 }
 
 func sysctl(name, value string) error {
