@@ -113,21 +113,13 @@ func (l *lab) wire(tb testing.TB, name string, other netns.NsHandle) {
 			return nil
 		})
 	}
-	awaitCarrier(tb, l.host, name)
-	awaitCarrier(tb, other, name)
-}
-
-// awaitCarrier waits until an interface transmits. Until the kernel has processed the carrier, it silently drops frames.
-func awaitCarrier(tb testing.TB, ns netns.NsHandle, name string) {
-	tb.Helper()
-	handle, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
-	check(tb, err)
-	defer handle.Close()
-	poll.Until(tb, name+" has a carrier", func() bool {
-		link, err := handle.LinkByName(name)
-		check(tb, err)
-		return link.Attrs().OperState == netlink.OperUp
-	})
+	// Neither end has a carrier until both are up.
+	for _, ns := range []netns.NsHandle{l.host, other} {
+		in(tb, ns, func() error {
+			nstest.AwaitCarrier(tb, name)
+			return nil
+		})
+	}
 }
 
 func sysctl(name, value string) error {
