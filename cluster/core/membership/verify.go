@@ -21,7 +21,7 @@ import (
 
 const (
 	// After a start, a node queries its peers every startupRetry until enough have responded, and votes after
-	// verifyTimeout at the latest. It then queries the remaining ones every lateRetry.
+	// verifyTimeout at the latest. It then queries the remaining ones every lateRetry, unless its disk was rolled back.
 	startupQueryTimeout = 500 * time.Millisecond
 	startupRetry        = 100 * time.Millisecond
 	verifyTimeout       = 2 * time.Second
@@ -140,12 +140,21 @@ func (v *Verifier) VerifyAtStartup(ctx context.Context) error {
 			v.Log.Error(err.Error())
 			rollbackLogged = true
 		}
-		if len(pending) == 0 || !loop.Sleep(ctx, lateRetry) {
+		if len(pending) == 0 || !loop.Sleep(ctx, v.retryInterval()) {
 			return nil
 		}
 		_, pending = v.query(ctx, startupQueryTimeout, pending) // a late response may reveal a rollback
 		voters = v.Raft.VoterNames()                            // a voter that is lost for good is eventually replaced
 	}
+}
+
+// retryInterval returns the pause between queries to the peers that have not responded at startup. Their responses are
+// urgent after a rollback, because this node grants no leases without them.
+func (v *Verifier) retryInterval() time.Duration {
+	if v.Raft.RolledBack() != nil {
+		return startupRetry
+	}
+	return lateRetry
 }
 
 // NoticeRemoval checks whether the cluster removed this node while it was down or partitioned, which Raft does not tell

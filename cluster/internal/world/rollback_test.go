@@ -46,6 +46,28 @@ func TestRolledBackVoter(t *testing.T) {
 	})
 }
 
+// A voter learns of its rollback from the leader, and cannot reach the holder, whose response it needs too. Soon after that
+// link is repaired, the cluster must tolerate a failure again, wherever the repair falls between two queries.
+func TestRolledBackVoterRejoinsSoonAfterAPartition(t *testing.T) {
+	for _, cutFor := range []time.Duration{4 * time.Second, 6 * time.Second, 9 * time.Second} {
+		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+			leader, holder, voter := roles(w)
+			backup := voter.Snapshot()
+			w.Move("g1", leader)
+			w.Move("g1", holder)
+			w.Sleep(2 * time.Second)
+
+			repair := w.CutPath(voter, holder)
+			voter.RollBack(backup)
+			w.Sleep(cutFor)
+			repair()
+			w.Sleep(time.Second)
+			leader.PowerOff()
+			w.stays("g1", holder, 5*time.Second)
+		})
+	}
+}
+
 // A voter recovers from a rollback. Later it loses its lease, falls behind, and asks its peers whether it was removed. Their
 // responses mention the old rollback again, which must not stop the voter from granting leases.
 func TestRecoveryFromARollbackLasts(t *testing.T) {
