@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -77,6 +78,35 @@ func TestHTTP(t *testing.T) {
 		{state.HTTPCheck{URL: secure.URL + "/ok", Status: 200, Insecure: true}, true, ""},
 	} {
 		t.Run(tt.check.URL, func(t *testing.T) { expect(t, once(t, m, state.Check{HTTP: &tt.check}), tt.ok, tt.text) })
+	}
+}
+
+// The kernel of a hung service accepts connections, but no TLS handshake ever ends. A run that gives up must close its socket.
+func TestHTTPClosesItsConnectionToAHungService(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	run := httpRunner(state.HTTPCheck{URL: "https://" + listener.Addr().String(), Status: 200})
+	result := make(chan outcome, 1)
+	go func() { result <- run(ctx) }()
+
+	conn, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	giveUp()
+	expect(t, <-result, false, "canceled")
+
+	if err := conn.SetReadDeadline(time.Now().Add(20 * time.Second)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.Copy(io.Discard, conn); err != nil {
+		t.Errorf("the check has not closed its connection: %v", err)
 	}
 }
 

@@ -39,6 +39,9 @@ func NewHostCallClient(credentials *Credentials, node string) *CallClient {
 func newCallClient(dial func(ctx context.Context, address string) (*Conn, error)) *CallClient {
 	transport := &http.Transport{
 		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			// net/http lets a dial outlive its request, so the caller's deadline does not apply here.
+			ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+			defer cancel()
 			conn, err := dial(ctx, address)
 			if err != nil {
 				return nil, err // A nil *Conn would not be a nil net.Conn.

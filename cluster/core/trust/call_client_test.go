@@ -1,9 +1,12 @@
 package trust
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -30,4 +33,28 @@ func TestPeerCannotChooseTheURL(t *testing.T) {
 			t.Errorf("the call to %s has succeeded", forged)
 		}
 	}
+}
+
+// The kernel of a hung peer accepts connections, but no handshake ever ends. Repeated calls must not pile up sockets.
+func TestCallsToAHungPeerLeaveNoConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var open atomic.Int32
+		calls := newCallClient(func(ctx context.Context, _ string) (*Conn, error) {
+			open.Add(1)
+			defer open.Add(-1)
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		defer calls.Close()
+
+		for range 10 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			if calls.Call(ctx, "192.0.2.1:7957", "echo", struct{}{}, nil) == nil {
+				t.Error("the call has succeeded")
+			}
+			cancel()
+		}
+		time.Sleep(handshakeTimeout) // in virtual time
+		diff(t, "open connections", int32(0), open.Load())
+	})
 }
