@@ -147,8 +147,9 @@ func (s *scenario) awaitSuccessors(best string) {
 		}
 		return nil
 	})
-	// A node that has just regained its lease waits for one lease before it claims a group.
-	<-time.After(state.LAN.Lease)
+	// A node that has just regained its lease waits for one lease, and claims the group in its next step after that.
+	// The status does not show claims.
+	<-time.After(state.LAN.Lease + slack)
 }
 
 // Dropped adverts are counted by reason.
