@@ -58,24 +58,23 @@ repository: ## add bin/release to the apt and dnf repositories in REPOSITORY (bi
 	@.ci/setup repository
 	@packaging/repository "$(REPOSITORY)" "$(URL)" $(KEY)
 
-# Two lanes run in parallel. The tests in real time mostly wait. Those in virtual time get the CPU time that is left.
+# The end-to-end tests run alone. Even work at idle priority can fail them, because some hypervisors pause a virtual machine
+# that keeps all its CPUs busy.
 test: ## run all but the long tests; those that need root are skipped without it, unless CI=true
+	@$(MAKE) --no-print-directory test-unit
+	@$(MAKE) --no-print-directory test-e2e
+
+# Two lanes run in parallel. The tests in virtual time get the CPU time that those in real time leave.
+test-unit: ## test the packages, with the race detector, and clusters in virtual time
 	@.ci/setup test
 	@$(MAKE) --no-print-directory -j4 --output-sync=target in-real-time in-virtual-time
 
 in-real-time:
 	@$(MAKE) --no-print-directory test-race
-	@$(MAKE) --no-print-directory test-e2e
 	@$(MAKE) --no-print-directory test-importer
 
 in-virtual-time:
 	@chrt --idle 0 $(MAKE) --no-print-directory test-world test-pure
-
-# The parts run in parallel, because the tests with the race detector mostly wait while the others are CPU-bound.
-test-unit: ## test the packages, with the race detector, and clusters in virtual time
-	@.ci/setup test
-	@$(MAKE) --no-print-directory -j3 --output-sync=target test-race test-world test-pure
-	@$(MAKE) --no-print-directory test-importer
 
 # These packages are pure functions and searches, or run on one thread in virtual time. The race detector makes them
 # ten times slower, so only test-long uses it on them.
