@@ -493,7 +493,12 @@ func (w *World) replacementFor(g *groupHistory, byPriority bool) *Host {
 		return nil
 	}
 	detectedAt := holder.faults.downAt.Add(checkFailoverTime)
-	reported := w.commitExcuse(holder, latest(g.targetFailedAt, detectedAt))
+	// The limits for a failed check or port include a commit by a leader that exists, but not an election.
+	failedAt := holder.faults.portUpAt
+	if byPriority {
+		failedAt = holder.faults.serviceUpAt
+	}
+	reported := w.commitOrElectionExcuse(holder, latest(g.targetFailedAt, detectedAt), failedAt)
 	for _, h := range w.Hosts(holder) {
 		if byPriority && !w.outranksFailingHolder(h, g) {
 			continue

@@ -307,6 +307,11 @@ func (w *World) voterExcuse(voter *Host) excuse {
 // commitExcuse returns until when it may take to commit a command about a host that became necessary at a time, and to
 // bring it to that host. A leader that exists must be quick. Otherwise a quorum has recoveryTime.
 func (w *World) commitExcuse(h *Host, since time.Time) excuse {
+	return w.commitOrElectionExcuse(h, since, since)
+}
+
+// commitOrElectionExcuse is like commitExcuse, but the time for an election begins no earlier than electionSince.
+func (w *World) commitOrElectionExcuse(h *Host, since, electionSince time.Time) excuse {
 	first := noLeader.after(time.Now(), time.Hour)
 	for _, quorum := range w.history.quorums {
 		hosts := append(quorum, h)
@@ -315,7 +320,7 @@ func (w *World) commitExcuse(h *Host, since time.Time) excuse {
 		}))
 		slowness := 2*w.margin() + syncsPerPlacement*slowestDisk(hosts)
 
-		connected := ready
+		connected := latest(ready, electionSince)
 		for _, member := range hosts {
 			linked := latest(ready, w.cutAt(member, hosts), w.history.retransmitsAt.latestBetween(member, hosts))
 			connected = latest(connected, linked)

@@ -208,6 +208,26 @@ func TestNoLeaderEndsWithAnElection(t *testing.T) {
 	})
 }
 
+// The leader of a quiet cluster dies just as a weighted check fails. The move has to wait for an election, and is overdue
+// once the new leader has had the time for a commit.
+func TestNoLeaderBeginsWhenTheMoveIsNeeded(t *testing.T) {
+	for seed := range uint64(4) {
+		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
+			leader := w.awaitLeader()
+			g := groupsOf(w.setup)[0]
+			g.Priorities = map[string]int{w.Hosts(leader)[0].Name: 110} // A move would pin the group to the follower.
+			w.apply(leader, g)
+			holder := useRareCheck(w, -20)
+			w.Sleep(recoveryTime) // until no earlier event excuses an election
+			holder.SetService(false)
+			w.Sleep(checkFailoverTime / 2)
+			leader.PowerOff()
+			w.awaitLeader(leader)
+			w.expectReport("after its service has failed", placementTime+2*handoverTime+statusInterval+2*checkInterval)
+		})
+	}
+}
+
 // After a failed check, a release script excuses an outage only until it should have been terminated.
 func TestOverdueReleaseIsNoExcuse(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
