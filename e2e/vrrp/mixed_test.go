@@ -147,7 +147,7 @@ func (s *scenario) awaitSuccessors(best string) {
 		}
 		return nil
 	})
-	// A node that has just regained its lease waits for one lease, and claims the group in its next step after that.
+	// A node that has just regained its lease waits for one lease, and claims the group when its reconciler next retries.
 	// The status does not show claims.
 	<-time.After(state.LAN.Lease + slack)
 }

@@ -29,8 +29,8 @@ func httpRunner(h state.HTTPCheck) runFunc {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	return func(ctx context.Context) outcome {
-		// net/http lets a dial and its TLS handshake outlive the request. This ends them, or a hung service would cost one
-		// socket per run.
+		// net/http lets a dial and its TLS handshake outlive the request. CloseIdleConnections ends them, or a hung
+		// service would cost one socket per run.
 		defer client.CloseIdleConnections()
 
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, h.URL, nil)

@@ -90,7 +90,7 @@ var exceptionCases = map[exception]exceptionCase{
 			w.Sleep(state.LAN.Renew) // until the availability check has seen it start
 			w.Within(recoveryTime, "a second voter may grant", func() bool { return mayGrant(holder) || mayGrant(third) })
 
-			// The second rule allows one lease after that start, which would hide the end of the exception.
+			// A failover may take one lease after that start, which would hide the end of the exception.
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			w.history.leasesExpireAt = time.Time{}

@@ -46,16 +46,23 @@ func TestRolledBackVoter(t *testing.T) {
 	})
 }
 
+// outdatedBackup returns a backup of a host that lacks two committed moves, of g1 to the leader and back.
+func outdatedBackup(w *World, h *Host) Snapshot {
+	backup := h.Snapshot()
+	holder := w.Holder("g1")
+	w.Move("g1", w.Leader())
+	w.Move("g1", holder)
+	w.Sleep(2 * time.Second) // until the peers know that the host has stored the moves
+	return backup
+}
+
 // A voter learns of its rollback from the leader, and cannot reach the holder, whose response it needs too. Soon after that
 // link is repaired, the cluster must tolerate a failure again, wherever the repair falls between two queries.
 func TestRolledBackVoterRejoinsSoonAfterAPartition(t *testing.T) {
 	for _, cutFor := range []time.Duration{4 * time.Second, 6 * time.Second, 9 * time.Second} {
 		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 			leader, holder, voter := roles(w)
-			backup := voter.Snapshot()
-			w.Move("g1", leader)
-			w.Move("g1", holder)
-			w.Sleep(2 * time.Second)
+			backup := outdatedBackup(w, voter)
 
 			repair := w.CutPath(voter, holder)
 			voter.RollBack(backup)
@@ -73,10 +80,7 @@ func TestRolledBackVoterRejoinsSoonAfterAPartition(t *testing.T) {
 func TestRecoveryFromARollbackLasts(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, voter := roles(w)
-		backup := voter.Snapshot()
-		w.Move("g1", leader)
-		w.Move("g1", holder)
-		w.Sleep(2 * time.Second)
+		backup := outdatedBackup(w, voter)
 		voter.RollBack(backup)
 		w.Sleep(10 * time.Second) // until it has caught up
 
