@@ -165,9 +165,10 @@ func (p *planner) claimGroups(o observation, result *plan) {
 	p.recordYields(o)
 	for name, g := range o.groups {
 		rank := rankFor(o, g)
-		if _, hasYielded := p.yielded[name]; hasYielded && rank == promise.Chosen {
-			rank = len(o.view.Assignments[name].Next) + 1 // The node would otherwise compete with its successor.
-		}
+		// The node goes on yielding after it has released the group, or it would compete with its successor. A later rank
+		// would not prevent that, because the two nodes may know different assignments.
+		_, hasYielded := p.yielded[name]
+		yields := hasYielded || o.mustYield(g)
 		if part, ok := partialGrantOf(o, g, previous[name]); ok && rank > promise.Chosen {
 			// Voters grant single addresses, so a successor receives those for which the holder's claims were late.
 			// Nothing else would reunite the group, so the successor withdraws its claims for one step.
@@ -184,11 +185,12 @@ func (p *planner) claimGroups(o observation, result *plan) {
 		if o.fallback == nil && rank == promise.None {
 			result.leaving[name] = true
 		}
+		comesAfterOthers := rank > promise.Chosen || (rank == promise.Chosen && yields)
 
 		for _, address := range g.Addresses {
 			want := promise.Want{
 				Address: address.Prefix.Addr(), Generation: o.view.Assignments[name].Generation, Rank: rank,
-				Yield: o.mustYield(g),
+				Yield: yields,
 			}
 			if o.onDeadLink(address) && o.scripts[name] == NoHandover && g.Release == nil {
 				// No client can reach the address here. Generation 0 lets another link's claim to the same
@@ -198,7 +200,7 @@ func (p *planner) claimGroups(o observation, result *plan) {
 				})
 				continue
 			}
-			if rank > promise.Chosen && p.holderMayNotHaveClaimed(o, name, address) {
+			if comesAfterOthers && p.holderMayNotHaveClaimed(o, name, address) {
 				want.Rank = promise.Leave
 				result.provisional = result.provisional || !o.leaseAcquiredAt.After(o.now)
 			}
@@ -226,7 +228,8 @@ func (p *planner) recordYields(o observation) {
 //
 // Nodes learn of a new address, and of the end of an outage, at different times. Successors therefore wait for one lease,
 // so that the assigned holder claims the address first. If another node turns out to be serving the group, the outage was
-// only this node's, and waiting would merely let a worse successor overtake it.
+// only this node's, and waiting would merely let a worse successor overtake it. A holder that has yielded waits too,
+// because it is the worst successor.
 func (p *planner) holderMayNotHaveClaimed(o observation, group string, address state.Address) bool {
 	isRecent := func(t promise.Instant) bool { return o.now.Sub(t) < o.view.Profile.Lease }
 	return isRecent(p.ages.since[address]) || (isRecent(o.leaseAcquiredAt) && !o.heldElsewhere(group, o.leaseAcquiredAt))
@@ -234,7 +237,8 @@ func (p *planner) holderMayNotHaveClaimed(o observation, group string, address s
 
 // rankFor returns the node's rank in the line of succession for a group. A successor that could not hold the group
 // withdraws at once, without waiting for the leader. A holder that is no longer assigned the group gets promise.Leave:
-// it keeps what it has until the next holder claims it. So does an assigned holder that has become ineligible.
+// it keeps what it has until the next holder claims it. So does an assigned holder that has become ineligible. One that
+// only refuses the group stays in line, as a last resort.
 func rankFor(o observation, g *state.Group) int {
 	if !o.mayHoldGroups() || o.suspended[g.Name] {
 		return promise.None
@@ -243,8 +247,9 @@ func rankFor(o observation, g *state.Group) int {
 	place := a.Place(o.node)
 	linksWork := !slices.ContainsFunc(g.Addresses, o.onDeadLink)
 	paused := o.view.Paused != nil
+	mustLeave := o.mustYield(g) && o.fitness.Ineligible[g.Name] != ""
 	switch {
-	case place == 0 && linksWork && !o.mustYield(g):
+	case place == 0 && linksWork && !mustLeave:
 		return promise.Chosen
 	case place > 0 && linksWork && !paused && o.isFitFor(g):
 		return place

@@ -55,22 +55,48 @@ func TestRankFor(t *testing.T) {
 // new assignment, which the leader makes only if no other node can do better.
 func TestHolderThatHasYieldedIsLastInLine(t *testing.T) {
 	g := clustertest.Group("web", "10.0.0.1/24")
-	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(g))
-	o := observation{
-		now: promise.Instant(time.Hour), view: view, node: "a", self: view.Nodes["a"], groups: view.Groups,
-		fitness: placement.NodeHealth{Refused: map[string]string{"web": "it is isolated"}},
-	}
+	o := observationOfRefusingHolder(t, g)
 	var p planner
-	expect := func(when string, generation uint64, granted map[netip.Addr]lease.Grant, want int) {
+	expect := func(when string, rank int, yields bool) {
 		t.Helper()
-		view.Assignments["web"] = &state.Assignment{Holder: "a", Next: []string{"b", "c"}, Generation: generation}
-		o.granted = granted
+		got := p.plan(o).claims[0]
+		clustertest.Diff(t, "rank "+when, rank, got.Rank)
+		clustertest.Diff(t, "yields "+when, yields, got.Yield)
 		o.now = o.now.Add(time.Minute)
-		clustertest.Diff(t, "rank "+when, want, p.plan(o).claims[0].Rank)
 	}
-	expect("while it holds the group", 5, map[netip.Addr]lease.Grant{g.IPs()[0]: {}}, promise.Leave)
-	expect("after it has yielded", 5, nil, 3)
-	expect("in a new assignment", 6, nil, promise.Chosen)
+	expect("before it holds the group", promise.Chosen, false)
+	o.granted = map[netip.Addr]lease.Grant{g.IPs()[0]: {}}
+	expect("while it holds the group", promise.Chosen, true)
+	o.granted = nil
+	expect("after it has yielded", promise.Chosen, true)
+	o.leaseAcquiredAt = o.now
+	expect("after an outage, while its successors hold back", promise.Leave, true)
+	o.view.Assignments["web"].Generation++
+	expect("in a new assignment", promise.Chosen, false)
+}
+
+// The grants of a large group arrive in several datagrams. A node that holds the group only as a last resort must go on
+// claiming the rest after the first grant.
+func TestRefusingHolderClaimsTheWholeGroup(t *testing.T) {
+	g := clustertest.Group("web", "10.0.0.1/24", "10.0.0.2/24")
+	o := observationOfRefusingHolder(t, g)
+	var p planner
+	p.plan(o)
+
+	o.now = o.now.Add(time.Minute)
+	o.granted = map[netip.Addr]lease.Grant{g.IPs()[0]: {}}
+	clustertest.Diff(t, "rank for the second address", promise.Chosen, p.plan(o).claims[1].Rank)
+}
+
+// observationOfRefusingHolder returns what node a observes if it is assigned a group although it is isolated.
+func observationOfRefusingHolder(t *testing.T, g state.Group) observation {
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(g))
+	view.Assignments[g.Name] = &state.Assignment{Holder: "a", Next: []string{"b", "c"}, Generation: 5}
+	return observation{
+		now: promise.Instant(time.Hour), view: view, node: "a", self: view.Nodes["a"], groups: view.Groups,
+		fitness:       placement.NodeHealth{Refused: map[string]string{g.Name: "it is isolated"}},
+		heldElsewhere: func(string, promise.Instant) bool { return false },
+	}
 }
 
 // expectRanks runs a step, and compares the claimed ranks, by address, and whether another step is scheduled.

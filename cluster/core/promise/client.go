@@ -18,8 +18,8 @@ type Want struct {
 	// Retain postpones yielding a held address to a challenger, for example until a release hook has finished. It
 	// does not prolong a grant.
 	Retain bool
-	// Yield makes the client give a held address to any other claimant, without a newer assignment. As long as there is
-	// none, the client keeps the address.
+	// Yield puts the client behind every claimant that does not yield, whatever their generations and ranks. The client
+	// gives a held address to any claimant that precedes it, and keeps the address as long as there is none.
 	Yield bool
 }
 
@@ -434,10 +434,12 @@ func (c *Client) setWant(w Want) {
 		a.want.Retain = w.Retain
 		c.yieldIfPreempted(a)
 	}
-	if a.held && w.Yield != a.Yielding {
+	if w.Yield != a.Yielding {
 		a.Yielding = w.Yield
 		delete(c.preemptedAt, a.Address)
-		c.publish(a)
+		if a.Rank != None {
+			c.publish(a)
+		}
 	}
 	w.Yield = false // The claim records it.
 	if w == a.want || (w.Rank < 0 && w.Rank == a.want.Rank) {
@@ -464,6 +466,7 @@ func (c *Client) release(a *address) {
 		Number:     c.claims.last + 1,
 		Generation: a.want.Generation,
 		Rank:       max(a.want.Rank, None),
+		Yielding:   a.Yielding,
 	}
 	c.inPlay = nil
 	c.publish(a)

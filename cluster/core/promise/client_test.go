@@ -128,6 +128,28 @@ func TestYieldingHolderWaitsForAClaimant(t *testing.T) {
 	}
 }
 
+// A yielding claim does not challenge a holder, even from a newer assignment. It is granted when no other claim is left.
+func TestYieldingClaimComesLast(t *testing.T) {
+	v, now := started("n1")
+	holder, last := NewClient(7, 0, fast), NewClient(8, 0, fast)
+	exchange(now, holder, v, VotersCommitted{1, []string{"n1"}})
+	exchange(now, holder, v, Want{Address: x1, Generation: 1, Rank: 3})
+	exchange(now, last, v, VotersCommitted{1, []string{"n1"}})
+	exchange(now, last, v, Want{Address: x1, Generation: 2, Rank: Chosen, Yield: true})
+
+	now = now.Add(fast.Renew)
+	exchange(now, holder, v, Tick{})
+	exchange(now, holder, v, Removed{x1}) // has an effect only if the address has been revoked
+	if v.Owner(x1) != 7 {
+		t.Error("the holder gave the address to a yielding claimant")
+	}
+	exchange(now, holder, v, Want{Address: x1, Rank: None})
+	exchange(now, holder, v, Removed{x1})
+	if v.Owner(x1) != 8 {
+		t.Error("the only claimant was not granted the address")
+	}
+}
+
 // A resumed client does not want an address that its predecessor was waiting for. If it were granted that address
 // later, nobody would serve it.
 func TestResumedClientWithdrawsWaitingClaims(t *testing.T) {

@@ -221,7 +221,7 @@ func (x *explorer) changeWant(i int) {
 	for _, w := range wants {
 		a := x.now.clients[i].addresses[x1]
 		current := a.want
-		current.Yield = a.Yielding || (w.Yield && !a.held) // Yield has no effect on an address that is not held.
+		current.Yield = a.Yielding
 		if current != w {
 			x.load()
 			x.stepClient(i, w)

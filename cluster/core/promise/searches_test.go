@@ -21,6 +21,8 @@ var (
 	retained = Want{Address: x1, Generation: 1, Rank: Chosen, Retain: true}
 	// yielding is the claim of a holder whose check has failed.
 	yielding = Want{Address: x1, Generation: 1, Rank: Leave, Yield: true}
+	// lastResort is the claim of an assigned holder that has yielded the address.
+	lastResort = Want{Address: x1, Generation: 2, Rank: Chosen, Yield: true}
 	// reassigned is the claim of a node that a newer assignment has chosen.
 	reassigned = Want{Address: x1, Generation: 2, Rank: Chosen}
 )
@@ -100,6 +102,7 @@ var longSearches = []search{
 	twoClients("two clients resume their leases", 2, searchSpace{clientResumes: true}),
 	twoClients("the address moves", 2, searchSpace{wants: []Want{reassigned}}),
 	twoClients("the address is retained and released during a move", 1, searchSpace{wants: []Want{retained, reassigned}}),
+	{"a client is the last resort", searchSpace{voters: 2, clients: 2, atomic: true, wants: []Want{next, lastResort}}},
 	twoClients("three voters", 3, searchSpace{}),
 	twoClients("a voter is added", 2, withConfigs([]string{"v0"}, []string{"v0", "v1"})),
 	twoClients("a voter is removed", 2, withConfigs([]string{"v0", "v1"}, []string{"v1"})),

@@ -18,7 +18,8 @@ import (
 //  3. A group leaves a holder whose service or switch port has failed, if a healthy host could take it.
 //
 // exceptions.go computes when the rules do not apply. A loss of quorum is such a time, so checkNewVoters makes sure that the
-// cluster does not bring one about by itself.
+// cluster does not bring one about by itself. checkFlapping detects a rapid series of interruptions that the rules would
+// allow one by one.
 
 const (
 	// checkInterval is the interval at which the rules are evaluated.
@@ -28,6 +29,9 @@ const (
 
 	// handoverTime limits the downtime of a planned move on a fast network. It includes the age of the members' status.
 	handoverTime = statusInterval + 30*time.Millisecond
+
+	// maxReleasesPerSecond limits how often hosts may release an address while its assignment stays the same.
+	maxReleasesPerSecond = 10
 
 	// checkFailoverTime limits the time from the failure of a service until its group moves. The check runs once a
 	// second.
@@ -67,6 +71,7 @@ type groupHistory struct {
 	excused     excuse // the longest one during the current outage, among those whose conditions have held
 	wasExcused  bool   // an exception has applied during the current outage
 	interrupted []interruption
+	releasedAt  []time.Time // when hosts have recently stopped serving the group
 }
 
 // placeHistory is what the availability check remembers about a host's place in line for a group, by its own view.
@@ -372,6 +377,22 @@ func (w *World) checkInterruptions(g *groupHistory) {
 		if w.mustKeep(first.holder, g, first.at) {
 			w.fail("%s stopped serving %s, although it is healthy and reaches a quorum", first.holder.Name, g.address)
 		}
+	}
+}
+
+// checkFlapping records that a host has just released an address, and fails the scenario if that happens in a loop. The
+// caller holds mu.
+func (w *World) checkFlapping(ip netip.Addr) {
+	g := w.groups[ip]
+	if g == nil || w.safetyOnly {
+		return
+	}
+	since := latest(time.Now().Add(-time.Second), g.reassignedAt)
+	g.releasedAt = slices.DeleteFunc(g.releasedAt, since.After)
+	g.releasedAt = append(g.releasedAt, time.Now())
+	if len(g.releasedAt) > maxReleasesPerSecond {
+		w.fail("%s was released %d times within a second, without a new assignment", ip, len(g.releasedAt))
+		g.releasedAt = nil
 	}
 }
 

@@ -231,6 +231,53 @@ func TestLaggingHolderIsNotIsolated(t *testing.T) {
 	})
 }
 
+// A holder whose port has failed gives its group up once, even if the holder or its successor has an outdated line of
+// succession. The holder must not claim the group back before the successor has received its grants.
+func TestYieldingHolderDoesNotOvertakeItsSuccessor(t *testing.T) {
+	for name, fallBehind := range map[string]func(w *World, leader, holder, successor *Host){
+		"the holder knows of no successor": func(w *World, leader, holder, successor *Host) {
+			mustCall(leader, api.DrainRequest{Node: successor.Name, On: true})
+			w.Sleep(2 * time.Second)
+			w.BlockTCP(holder)
+			mustCall(leader, api.DrainRequest{Node: successor.Name})
+		},
+		"the successor has missed two moves": func(w *World, leader, holder, successor *Host) {
+			w.BlockTCP(successor)
+			mustCall(leader, api.DrainRequest{Node: leader.Name})
+			w.Move("g1", leader)
+			w.Move("g1", holder)
+			mustCall(leader, api.DrainRequest{Node: leader.Name, On: true})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(4) { // Random lease IDs break a tie between two claims.
+				Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
+					enableProbes(w)
+					leader, holder, successor := roles(w)
+					mustCall(leader, api.DrainRequest{Node: leader.Name, On: true})
+					fallBehind(w, leader, holder, successor)
+					w.Delay([]*Host{holder}, []*Host{successor}, 20*time.Millisecond)
+					w.stays("g1", holder, 3*time.Second)
+
+					w.Unplug(holder)
+					w.awaitTakeover("g1", holder, portFailoverTime)
+					if n := recentReleases(w); n != 1 {
+						w.Fail("the failover took %d releases of the address", n)
+					}
+					w.stays("g1", successor, 3*time.Second)
+				})
+			}
+		})
+	}
+}
+
+// recentReleases returns how often hosts released the first group in the second up to its last release.
+func recentReleases(w *World) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.groups[w.addresses()[0]].releasedAt)
+}
+
 // The probes of a stalled holder fail because its fence has closed, which says nothing about its network. A partition before
 // the stall closes the fence early, so that the failure is reported while the holder's last report is still current.
 func TestStallIsNotABlackhole(t *testing.T) {

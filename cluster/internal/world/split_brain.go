@@ -18,6 +18,7 @@ func (w *World) change(h *Host, do func()) {
 		case served[i] && !serves:
 			w.note("%s no longer serves %s", h.Name, ip)
 			w.recordInterruption(h, ip)
+			w.checkFlapping(ip)
 		}
 		if occupied[i] || !h.occupies(ip) {
 			continue
