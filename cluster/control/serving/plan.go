@@ -76,9 +76,17 @@ func (o observation) mustYield(g *state.Group) bool {
 
 // failsClients reports whether a group's clients would not be served on this node.
 func (o observation) failsClients(g *state.Group) bool {
-	// A node that refuses a group may still take it if no other node holds it.
-	_, isGranted := o.granted[g.Addresses[0].Prefix.Addr()]
-	return o.fitness.Ineligible[g.Name] != "" || (o.fitness.Refused[g.Name] != "" && isGranted)
+	// The leader assigns a group to a node that refuses it only as a last resort, so that move has to complete.
+	return o.fitness.Ineligible[g.Name] != "" || (o.fitness.Refused[g.Name] != "" && !o.awaitsGrants(g))
+}
+
+// awaitsGrants reports whether the node is assigned a group, but has not been granted all its addresses.
+func (o observation) awaitsGrants(g *state.Group) bool {
+	isMissing := func(a state.Address) bool {
+		_, isGranted := o.granted[a.Prefix.Addr()]
+		return !isGranted
+	}
+	return o.view.Assignments[g.Name].Holder == o.node && slices.ContainsFunc(g.Addresses, isMissing)
 }
 
 // plan is what the node should do next.
@@ -238,7 +246,7 @@ func (p *planner) holderMayNotHaveClaimed(o observation, group string, address s
 // rankFor returns the node's rank in the line of succession for a group. A successor that could not hold the group
 // withdraws at once, without waiting for the leader. A holder that is no longer assigned the group gets promise.Leave:
 // it keeps what it has until the next holder claims it. So does an assigned holder that has become ineligible. One that
-// only refuses the group stays in line, as a last resort.
+// only refuses the group keeps its rank, because [promise.Want.Yield] puts it last.
 func rankFor(o observation, g *state.Group) int {
 	if !o.mayHoldGroups() || o.suspended[g.Name] {
 		return promise.None

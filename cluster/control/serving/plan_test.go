@@ -76,16 +76,15 @@ func TestHolderThatHasYieldedIsLastInLine(t *testing.T) {
 }
 
 // The grants of a large group arrive in several datagrams. A node that holds the group only as a last resort must go on
-// claiming the rest after the first grant.
+// claiming the rest after the first grant. If it yielded then, the previous holder would keep the rest.
 func TestRefusingHolderClaimsTheWholeGroup(t *testing.T) {
 	g := clustertest.Group("web", "10.0.0.1/24", "10.0.0.2/24")
 	o := observationOfRefusingHolder(t, g)
-	var p planner
-	p.plan(o)
-
-	o.now = o.now.Add(time.Minute)
 	o.granted = map[netip.Addr]lease.Grant{g.IPs()[0]: {}}
-	clustertest.Diff(t, "rank for the second address", promise.Chosen, p.plan(o).claims[1].Rank)
+	var p planner
+	second := p.plan(o).claims[1]
+	clustertest.Diff(t, "rank for the second address", promise.Chosen, second.Rank)
+	clustertest.Diff(t, "yields the second address", false, second.Yield)
 }
 
 // observationOfRefusingHolder returns what node a observes if it is assigned a group although it is isolated.

@@ -539,7 +539,7 @@ func (c *Client) handleResponse(now Instant, r RenewResponse) {
 //
 // A holder yields only to a node that was chosen by a newer assignment, and only when a quorum reports that node.
 // Otherwise the address could go to a successor, or to nobody. As long as the address is unused, the holder also yields
-// to the chosen node of its own assignment. With [Want.Yield], it yields to any claimant that a quorum reports.
+// to the chosen node of its own assignment. With [Want.Yield], it yields to any challenger that a quorum reports.
 func (c *Client) yield(p *peer, challenger Claim) {
 	a := c.addresses[challenger.Address]
 	if a == nil || a.removing || a.granted&p.bit == 0 {

@@ -62,12 +62,12 @@ type Claim struct {
 	Generation uint64 // of the assignment that defined the line; newer assignments come first
 	Rank       int    // the place in that line, or None
 	Used       bool   // this client or an earlier holder has served the address; see [Used]
-	Yielding   bool   // every claim that is not yielding comes first; see [Want.Yield]
+	Yielding   bool   // overrides Generation and Rank: claims without it come first; see [Want.Yield]
 }
 
 // Special ranks. A positive rank is a successor's place in line.
 const (
-	Chosen = 0  // the client is assigned the address, which puts it ahead of the successors
+	Chosen = 0  // the client is assigned the address
 	None   = -1 // the client does not want the address
 	Leave  = -2 // the client keeps the address until another one is chosen, but does not acquire it again
 )
