@@ -588,10 +588,15 @@ func (w *World) outranksFailingHolder(h *Host, g *groupHistory) bool {
 // that has just started may use the default one.
 func (w *World) longestOrdinaryLease() time.Duration {
 	lease := max(w.history.view.Profile.Lease, w.history.view.MaxLease)
-	if time.Since(w.history.initialLeaseAt) <= state.LAN.Lease {
+	if w.initialLeaseMayRun() {
 		return max(lease, state.LAN.Lease)
 	}
 	return lease
+}
+
+// initialLeaseMayRun reports whether a voter may still keep the default lease that a daemon requested at its start.
+func (w *World) initialLeaseMayRun() bool {
+	return time.Since(w.history.initialLeaseAt) <= state.LAN.Lease
 }
 
 // grantTime returns how long a voter may keep a grant for a lease, on a clock that may be slow.

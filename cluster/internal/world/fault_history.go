@@ -425,8 +425,9 @@ func (h *Host) sampleRemovals(status memberStatus) {
 	}
 }
 
-// sampleClocks prolongs this voter's startup wait while its virtual machine is paused, because its clock stands still. It also
-// prolongs this host's restart-hold while another voter is frozen, because that voter grants the queued renewals afterwards.
+// sampleClocks prolongs this voter's startup wait, and the initial leases that it has granted, while its virtual machine is
+// paused, because its clock stands still. It also prolongs this host's restart-hold while another voter is frozen, because that
+// voter grants the queued renewals afterwards.
 func (h *Host) sampleClocks(now time.Time) {
 	w := h.world
 	history := &h.faults
@@ -434,6 +435,9 @@ func (h *Host) sampleClocks(now time.Time) {
 	history.sampledAt = now
 	if h.isPaused() && history.waitsUntil.After(now) {
 		history.waitsUntil = history.waitsUntil.Add(elapsed)
+	}
+	if h.isPaused() && w.history.view.Votes(h.Name) && w.initialLeaseMayRun() {
+		w.history.initialLeaseAt = earliest(now, w.history.initialLeaseAt.Add(elapsed))
 	}
 	isFrozenVoter := func(other *Host) bool { return other != h && other.isFrozen() && w.history.view.Votes(other.Name) }
 	if now.Before(w.restartHoldEnd(h)) && slices.ContainsFunc(w.hosts, isFrozenVoter) {
