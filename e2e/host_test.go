@@ -2,12 +2,16 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
@@ -71,13 +75,20 @@ func TestOwnAddressReturns(t *testing.T) {
 	next := s.Except(n)[0]
 	w := s.watch(web4, web6)
 	own := n.Host.IPv4
-	own6 := n.Host.IPv6
 	peer := next.Host.IPv4.Addr()
 	w.step("the addresses of %s are flushed, and its own are restored", n)
-	s.ip(n, "addr", "flush", "dev", "eth0", "scope", "global")
-	w.observe(20 * time.Millisecond) // Let vipd restore the VIPs first.
-	s.ip(n, "addr", "add", own.String(), "dev", "eth0")
-	s.ip(n, "addr", "add", own6.String(), "dev", "eth0", "nodad")
+	// The host must be back within a lease, and starting ip(8) can take longer than that on a busy machine.
+	s.Must(n.Host.Do(func() error {
+		link, err := netlink.LinkByName("eth0")
+		if err != nil {
+			return err
+		}
+		if err := flushGlobalAddresses(link); err != nil {
+			return err
+		}
+		w.observe(20 * time.Millisecond) // Let vipd restore the VIPs first.
+		return errors.Join(addAddress(link, own), addAddress(link, n.Host.IPv6))
+	}))
 	checkSource := func(context.Context) error {
 		if out := s.ip(n, "route", "get", peer.String()); !strings.Contains(out, " src "+own.Addr().String()+" ") {
 			return fmt.Errorf("route = %s\n%s", out, s.ip(n, "addr", "show", "dev", "eth0"))
@@ -98,6 +109,34 @@ func TestOwnAddressReturns(t *testing.T) {
 	s.move("web", next)
 	w.awaitHeld("web", next, web4, web6)
 	s.Must(checkSource(s.Wait()))
+}
+
+// flushGlobalAddresses removes the addresses with global scope from a link.
+func flushGlobalAddresses(link netlink.Link) error {
+	addresses, err := netlink.AddrList(link, netlink.FAMILY_ALL)
+	if err != nil {
+		return err
+	}
+	for _, address := range addresses {
+		if address.Scope != unix.RT_SCOPE_UNIVERSE {
+			continue
+		}
+		// The kernel may have removed a secondary address together with its primary.
+		if err := netlink.AddrDel(link, &address); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
+			return err
+		}
+	}
+	return nil
+}
+
+// addAddress adds an address to a link, without duplicate address detection.
+func addAddress(link netlink.Link, prefix netip.Prefix) error {
+	address, err := netlink.ParseAddr(prefix.String())
+	if err != nil {
+		return err
+	}
+	address.Flags = unix.IFA_F_NODAD
+	return netlink.AddrAdd(link, address)
 }
 
 // A machine outside the cluster also uses a VIP. The holder defends the address within the rate limit, so neighbours find
