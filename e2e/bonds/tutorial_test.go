@@ -143,9 +143,11 @@ func (s *scenario) watch() *probe.Probe {
 	s.Helper()
 	o := s.ProbeOptions(webVIP)
 	o.Source4 = netip.MustParseAddr("192.168.1.200")
-	o.Interval = 10 * time.Millisecond
+	// The probe runs at real-time priority. At a higher rate it can occupy a whole emulated CPU, and delay the kernel thread
+	// that monitors the bond's links.
+	o.Interval = 40 * time.Millisecond
+	o.Threshold = o.Interval // Every lost request counts as an outage.
 	o.CensusInterval = 100 * time.Millisecond
-	o.MaxRate = 400
 	p, err := probe.Start(o)
 	s.Must(err)
 	s.Cleanup(func() { p.Stop() })
@@ -183,6 +185,8 @@ func (s *scenario) unplugOneByOne(w *probe.Probe, n *harness.Node) {
 		s.Must(w.Await(s.Wait(), webVIP, n.Name))
 		unplugged := time.Now()
 		s.Must(p.CutCarrier())
+		// Polling the daemon keeps a CPU busy at real-time priority, so it has to wait until the outage is over.
+		s.Must(w.Await(s.Wait(), webVIP, n.Name))
 		b := s.awaitBond(n, "bond0", "another active member",
 			func(b api.BondStatus) bool { return b.Active != "" && b.Active != active && b.Usable == 1 })
 		s.Must(w.Await(s.Wait(), webVIP, n.Name))
