@@ -76,17 +76,24 @@ func (o observation) mustYield(g *state.Group) bool {
 
 // failsClients reports whether a group's clients would not be served on this node.
 func (o observation) failsClients(g *state.Group) bool {
-	// The leader assigns a group to a node that refuses it only as a last resort, so that move has to complete.
-	return o.fitness.Ineligible[g.Name] != "" || (o.fitness.Refused[g.Name] != "" && !o.awaitsGrants(g))
+	// If the leader chose this node despite its refusal, no better node exists, so the move has to complete.
+	return o.fitness.Ineligible[g.Name] != "" || (o.fitness.Refused[g.Name] != "" && !o.isAcquiring(g))
 }
 
-// awaitsGrants reports whether the node is assigned a group, but has not been granted all its addresses.
-func (o observation) awaitsGrants(g *state.Group) bool {
-	isMissing := func(a state.Address) bool {
-		_, isGranted := o.granted[a.Prefix.Addr()]
-		return !isGranted
+// isAcquiring reports whether the node is assigned a group, but has not been granted all the group's addresses.
+func (o observation) isAcquiring(g *state.Group) bool {
+	return o.view.Assignments[g.Name].Holder == o.node && o.countGranted(g) < len(g.Addresses)
+}
+
+// countGranted returns how many of a group's addresses the node has been granted.
+func (o observation) countGranted(g *state.Group) int {
+	count := 0
+	for _, address := range g.Addresses {
+		if _, ok := o.granted[address.Prefix.Addr()]; ok {
+			count++
+		}
 	}
-	return o.view.Assignments[g.Name].Holder == o.node && slices.ContainsFunc(g.Addresses, isMissing)
+	return count
 }
 
 // plan is what the node should do next.
@@ -270,12 +277,7 @@ func rankFor(o observation, g *state.Group) int {
 // partialGrantOf reports whether some but not all of a group's addresses are granted. The result is previous if their
 // number has not changed.
 func partialGrantOf(o observation, g *state.Group, previous partialGrant) (partialGrant, bool) {
-	count := 0
-	for _, address := range g.Addresses {
-		if _, ok := o.granted[address.Prefix.Addr()]; ok {
-			count++
-		}
-	}
+	count := o.countGranted(g)
 	switch count {
 	case 0, len(g.Addresses):
 		return partialGrant{}, false
