@@ -77,18 +77,10 @@ func TestOwnAddressReturns(t *testing.T) {
 	own := n.Host.IPv4
 	peer := next.Host.IPv4.Addr()
 	w.step("the addresses of %s are flushed, and its own are restored", n)
-	// The host must be back within a lease, and starting ip(8) can take longer than that on a busy machine.
-	s.Must(n.Host.Do(func() error {
-		link, err := netlink.LinkByName("eth0")
-		if err != nil {
-			return err
-		}
-		if err := flushGlobalAddresses(link); err != nil {
-			return err
-		}
-		w.observe(20 * time.Millisecond) // Let vipd restore the VIPs first.
-		return errors.Join(addAddress(link, own), addAddress(link, n.Host.IPv6))
-	}))
+	// The host's own address must return before the lease expires. Starting ip(8) can take too long for that on a busy machine.
+	s.Must(n.Host.Do(func() error { return flushGlobalAddresses(n.Host.Interface) }))
+	w.observe(20 * time.Millisecond) // Let vipd restore the VIPs first.
+	s.Must(n.Host.Configure(n.Host.Port))
 	checkSource := func(context.Context) error {
 		if out := s.ip(n, "route", "get", peer.String()); !strings.Contains(out, " src "+own.Addr().String()+" ") {
 			return fmt.Errorf("route = %s\n%s", out, s.ip(n, "addr", "show", "dev", "eth0"))
@@ -111,8 +103,12 @@ func TestOwnAddressReturns(t *testing.T) {
 	s.Must(checkSource(s.Wait()))
 }
 
-// flushGlobalAddresses removes the addresses with global scope from a link.
-func flushGlobalAddresses(link netlink.Link) error {
+// flushGlobalAddresses removes the addresses with global scope from the named interface.
+func flushGlobalAddresses(name string) error {
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return err
+	}
 	addresses, err := netlink.AddrList(link, netlink.FAMILY_ALL)
 	if err != nil {
 		return err
@@ -127,16 +123,6 @@ func flushGlobalAddresses(link netlink.Link) error {
 		}
 	}
 	return nil
-}
-
-// addAddress adds an address to a link, without duplicate address detection.
-func addAddress(link netlink.Link, prefix netip.Prefix) error {
-	address, err := netlink.ParseAddr(prefix.String())
-	if err != nil {
-		return err
-	}
-	address.Flags = unix.IFA_F_NODAD
-	return netlink.AddrAdd(link, address)
 }
 
 // A machine outside the cluster also uses a VIP. The holder defends the address within the rate limit, so neighbours find

@@ -108,7 +108,7 @@ func (l *Lab) connect(h *Host, number, network int) (*Port, error) {
 	if err := p.plug(h, name); err != nil {
 		return nil, err
 	}
-	return p, h.configure(p)
+	return p, h.Configure(p)
 }
 
 // AddPort adds another cable to the first network, for example as the second member of a bond. The new interface is
@@ -146,7 +146,9 @@ func planPort(number, network int) *Port {
 	}
 }
 
-func (h *Host) configure(p *Port) error {
+// Configure adds the addresses of one of the host's ports to its interface, without duplicate address detection, and sets
+// the interface up. It returns an error if the interface already has one of the addresses.
+func (h *Host) Configure(p *Port) error {
 	link, err := h.nl.LinkByName(p.Interface)
 	if err != nil {
 		return err
