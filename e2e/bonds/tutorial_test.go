@@ -143,8 +143,8 @@ func (s *scenario) watch() *probe.Probe {
 	s.Helper()
 	o := s.ProbeOptions(webVIP)
 	o.Source4 = netip.MustParseAddr("192.168.1.200")
-	// The probe runs at real-time priority. At a higher rate it can occupy a whole emulated CPU, and delay the kernel thread
-	// that monitors the bond's links.
+	// The probe runs at real-time priority. At an interval of 10 ms it takes about half of an emulated CPU, for which the
+	// kernel thread that monitors the bond's links also competes.
 	o.Interval = 40 * time.Millisecond
 	o.Threshold = o.Interval // Every lost request counts as an outage.
 	o.CensusInterval = 100 * time.Millisecond
@@ -185,7 +185,7 @@ func (s *scenario) unplugOneByOne(w *probe.Probe, n *harness.Node) {
 		s.Must(w.Await(s.Wait(), webVIP, n.Name))
 		unplugged := time.Now()
 		s.Must(p.CutCarrier())
-		// Polling the daemon keeps a CPU busy at real-time priority, so it has to wait until the outage is over.
+		// Polling the daemon keeps a CPU busy at real-time priority, so the test polls only after the outage.
 		s.Must(w.Await(s.Wait(), webVIP, n.Name))
 		b := s.awaitBond(n, "bond0", "another active member",
 			func(b api.BondStatus) bool { return b.Active != "" && b.Active != active && b.Usable == 1 })
