@@ -425,9 +425,9 @@ func (h *Host) sampleRemovals(status memberStatus) {
 	}
 }
 
-// sampleClocks prolongs this voter's startup wait, and the initial leases that it has granted, while its virtual machine is
-// paused, because its clock stands still. It also prolongs this host's restart-hold while another voter is frozen, because that
-// voter grants the queued renewals afterwards.
+// sampleClocks prolongs the waits that a fault has interrupted. The clock of a paused virtual machine stands still, which
+// prolongs this voter's startup wait and the initial leases that this voter has granted. A frozen peer grants the queued
+// renewals after it has resumed, which prolongs this host's restart-hold.
 func (h *Host) sampleClocks(now time.Time) {
 	w := h.world
 	history := &h.faults
