@@ -10,6 +10,7 @@ import (
 	"vipd/storage"
 	"vipd/vip"
 	"vipd/vip/fence"
+	"vipd/vip/realtime"
 )
 
 // A sweeper removes the virtual IPs of a daemon whose lease has ended. The fence blocks them anyway, but a firewall
@@ -33,6 +34,9 @@ func cleanUp(f flags, stderr io.Writer) error {
 		return conn.Close() // The addresses belong to another daemon, which is why the unit's own has exited.
 	}
 	log := newLogger(file.Log, slog.LevelInfo, stderr, isJournal(stderr))
+	if file.Realtime {
+		_ = realtime.Become() // If this fails, it has failed for the daemon too, which has logged the remedy.
+	}
 	sweeper{dataDir: file.DataDir, log: log}.removeAfter(fence.Remaining)
 	return nil
 }

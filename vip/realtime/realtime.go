@@ -37,19 +37,33 @@ func scheduleInRealtime() error {
 	return nil
 }
 
-// Resign undoes [Become] in a child process, which inherits the daemon's scheduling policy. It requires no privileges,
-// and does nothing if the process does not use SCHED_RR.
+// strongestNice gives a thread about 87 times the CPU share of one with the default nice value; see sched(7).
+const strongestNice = -20
+
+// Resign moves a child process, which inherits the policy of [Become], to the highest priority of ordinary scheduling.
+// Without CAP_SYS_NICE, the process keeps its nice value. Resign does nothing if the process does not use SCHED_RR.
+//
+// Resign is for a process that has deadlines but also starts ordinary programs. With real-time scheduling, its garbage
+// collector could spin while it waits for such a start, and so keep that program from the CPU.
 func Resign() error {
 	attr, err := unix.SchedGetAttr(0, 0)
 	if err != nil || attr.Policy != unix.SCHED_RR {
 		return err
 	}
-	// The nice value must not decrease, because that would require privileges.
+	err = scheduleNormally(strongestNice)
+	if !errors.Is(err, unix.EPERM) {
+		return err
+	}
+	// RLIMIT_RTPRIO allows real-time scheduling without the privilege to lower the nice value.
 	priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0)
 	if err != nil {
 		return err
 	}
 	nice := int32(20 - priority) // The system call returns 20 - nice, which is between 1 and 40.
+	return scheduleNormally(nice)
+}
+
+func scheduleNormally(nice int32) error {
 	return scheduleAllThreads(&unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice})
 }
 
