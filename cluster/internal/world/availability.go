@@ -258,14 +258,15 @@ func (w *World) followGroup(g *groupHistory) {
 		}
 		return
 	}
+	// The leader may unassign a group whose holder is ineligible, if no other node can take over.
+	if g.holder != nil && wasUnassigned(g, view) && time.Since(w.ineligibleAt(g.holder, g)) < recoveryTime {
+		g.unclaimedAt = now
+	}
 	assignment := view.Assignments[spec.Name]
 	if assignment.Generation != g.generation {
 		g.generation = assignment.Generation
 		g.reassignedAt = now
 		g.hasFailedTarget = false
-	}
-	if w.mayHaveBeenUnassigned(g, assignment) {
-		g.unclaimedAt = now
 	}
 	w.followTarget(g, assignment)
 	for _, h := range w.hosts {
@@ -276,19 +277,19 @@ func (w *World) followGroup(g *groupHistory) {
 	}
 }
 
-// mayHaveBeenUnassigned reports whether the leader may have left a group without a holder. That happens if the holder is
-// ineligible and no other node can take over.
+// wasUnassigned reports whether the log has left a group without a holder at any time since the previous sample.
 //
-// If that commit has to wait for an election, the holder may have recovered by then. The leader then assigns the group again
-// before the next sample, so any new assignment after such a recovery counts.
-func (w *World) mayHaveBeenUnassigned(g *groupHistory, assignment *state.Assignment) bool {
-	isReassigned := g.reassignedAt.Equal(time.Now())
-	if g.holder == nil || (assignment.Holder != "" && !isReassigned) {
-		return false
+// If such a commit has to wait for an election, the holder may have recovered by then. The leader then assigns the group
+// again at once, and only the history shows the gap.
+func wasUnassigned(g *groupHistory, view *state.State) bool {
+	assignment := view.Assignments[g.spec.Name]
+	if assignment.Holder == "" {
+		return true
 	}
-	eligibleFor := time.Since(w.ineligibleAt(g.holder, g))
-	hasRecovered := eligibleFor > checkInterval
-	return eligibleFor < recoveryTime && (assignment.Holder == "" || hasRecovered)
+	isNewUnassignment := func(e *state.Event) bool {
+		return e.Kind == state.EventHolder && e.Group == g.spec.Name && e.Node == "" && e.Generation > g.generation
+	}
+	return assignment.Generation != g.generation && slices.ContainsFunc(view.History, isNewUnassignment)
 }
 
 // followTarget records what delays a move to an assigned holder that does not serve the group. If that node has failed, the
