@@ -149,9 +149,10 @@ func isReleaseOverdue(h *Host, g *groupHistory) bool {
 func (w *World) waitingQuorumExcuse(h *Host) excuse {
 	var waits []excuse
 	for _, quorum := range w.history.quorums {
-		apartAt := w.apartAt(h, quorum)
-		if h.memberStatus().diskFailed { // The host counts as down, but it renews its lease until it restarts.
-			apartAt = latest(latestOf(quorum, func(f *hostHistory) time.Time { return f.downAt }), w.cutAt(h, quorum))
+		apartAt := latest(latestOf(quorum, func(f *hostHistory) time.Time { return f.goneAt }), w.cutAt(h, quorum))
+		// A host whose disk has failed counts as down, but it renews its lease until it restarts.
+		if !h.memberStatus().diskFailed {
+			apartAt = latest(apartAt, h.faults.downAt, h.faults.lapsedAt)
 		}
 		if apartAt.Before(time.Now()) {
 			waits = append(waits, excuse{startupWait, latestOf(quorum, func(f *hostHistory) time.Time { return f.waitsUntil })})

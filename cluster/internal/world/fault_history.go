@@ -60,6 +60,7 @@ type hostHistory struct {
 
 	isUp         bool
 	downAt       time.Time // the daemon was not running as a member, or received no datagrams
+	goneAt       time.Time // like downAt, but without the time that the daemon took to exit
 	lapsedAt     time.Time // lost or late packets, or the former voters, were costing the node its lease
 	lostDataAt   time.Time // the disk had lost data, and the node had not rejoined yet
 	stalledAt    time.Time // the node could not follow the Raft log
@@ -306,7 +307,9 @@ func (h *Host) sampleFaults(now time.Time) {
 	isMember := status.member != nil && entry != nil && !entry.Leaving && entry.DataDirID == status.member.Self.DataDirID
 	isUp := isMember && !restarting && !status.stopping && !h.process.stopped && h.udpBlocked == 0
 	inDrill := h.world.history.view.Drill.Rehearses(h.Name)
-	mark(&history.downAt, !isUp || inDrill)
+	isDown := !isUp || inDrill
+	mark(&history.downAt, isDown)
+	mark(&history.goneAt, isDown && !h.respondsWhileExiting())
 	mark(&h.world.history.probersChangedAt, isUp != history.isUp)
 	history.isUp = isUp
 	if status.silent != history.isSilent { // The silence of a drill is a fault, which begins and ends.

@@ -175,6 +175,21 @@ func (h *Host) requestStop() *process {
 	return p
 }
 
+// respondsWhileExiting reports whether the daemon has been asked to exit, but still responds to lease renewals. The caller
+// holds the world's mu.
+func (h *Host) respondsWhileExiting() bool {
+	p := h.newest
+	if p == nil || !p.stopRequested {
+		return false
+	}
+	select {
+	case <-p.ended:
+		return false
+	default:
+		return !p.stopped && h.udpBlocked == 0
+	}
+}
+
 // Kill ends the daemon with SIGKILL.
 func (h *Host) Kill() {
 	h.unit.Lock()
