@@ -60,7 +60,7 @@ type hostHistory struct {
 
 	isUp         bool
 	downAt       time.Time // the daemon was not running as a member, or received no datagrams
-	goneAt       time.Time // like downAt, but without the time that the daemon took to exit
+	goneAt       time.Time // like downAt, except while an exiting daemon still responded
 	lapsedAt     time.Time // lost or late packets, or the former voters, were costing the node its lease
 	lostDataAt   time.Time // the disk had lost data, and the node had not rejoined yet
 	stalledAt    time.Time // the node could not follow the Raft log

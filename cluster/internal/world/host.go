@@ -149,13 +149,14 @@ func (h *Host) Stop() {
 	h.unit.Lock()
 	defer h.unit.Unlock()
 	h.world.note("the daemon on %s receives SIGTERM", h.Name)
-	p := h.requestStop()
-	if p == nil {
-		return
+	if p := h.requestStop(); p != nil {
+		<-p.ended
 	}
-	<-p.ended
-	h.world.mu.Lock()
-	defer h.world.mu.Unlock()
+}
+
+// recordStoppedVoter records that an exiting daemon has stopped responding to lease renewals. The process can take seconds
+// longer to end, for example while it waits for a peer that hangs. The caller holds the world's mu.
+func (h *Host) recordStoppedVoter() {
 	// A clean stop alone costs nothing, but its vote may be the one that another holder needs for a quorum.
 	if h.world.history.view != nil && h.world.isAnotherHostDisturbed(h) {
 		h.world.allowFailover()
@@ -179,15 +180,8 @@ func (h *Host) requestStop() *process {
 // holds the world's mu.
 func (h *Host) respondsWhileExiting() bool {
 	p := h.newest
-	if p == nil || !p.stopRequested {
-		return false
-	}
-	select {
-	case <-p.ended:
-		return false
-	default:
-		return !p.stopped && h.udpBlocked == 0
-	}
+	isExiting := p != nil && p.stopRequested
+	return isExiting && p.runsLeaseLoop() && !p.stopped && h.udpBlocked == 0
 }
 
 // Kill ends the daemon with SIGKILL.

@@ -33,6 +33,7 @@ type process struct {
 	delayed       []func() // effects that take place when the process continues
 	status        memberStatus
 	helper        *helper
+	openTimers    int
 
 	// A request of vipctl runs in the caller's goroutine, but must not outlive the process.
 	serving       context.Context
@@ -108,6 +109,10 @@ func (h *Host) start() (*process, error) {
 		return nil, p.err
 	}
 }
+
+// runsLeaseLoop reports whether the daemon renews and grants leases. Only that loop has kernel timers, and it closes them
+// when it ends. The caller holds the world's mu.
+func (p *process) runsLeaseLoop() bool { return p.openTimers > 0 }
 
 // beginRequest reports whether the process still accepts a request. If so, the caller must call p.requests.Done.
 func (p *process) beginRequest() bool {
