@@ -87,8 +87,7 @@ type Client struct {
 	claimsChangedAt Instant // when a claim or a release last changed
 
 	// headStart is how early the client gives up an address whose grants expire before the lease. The fence has one
-	// deadline, and closes early by an eighth of the time that was left when it got that deadline. Such an address would
-	// otherwise interrupt all others.
+	// deadline and closes before it, so such an address would otherwise interrupt all others.
 	headStart time.Duration
 }
 
@@ -317,7 +316,7 @@ func (c *Client) handle(now Instant, event ClientEvent) {
 	case TimingChanged:
 		if event.Timing != c.timing {
 			c.timing = event.Timing
-			c.headStart = min(c.headStart, c.timing.Renew, c.timing.Lease/6)
+			c.headStart = min(c.headStart, c.headStartFor(c.timing.Lease))
 			c.renewNow = true
 		}
 	case VotersCommitted:
@@ -644,10 +643,17 @@ func (c *Client) updateHeld(now Instant) []ClientAction {
 	actions := revocations
 	if deadline != c.deadline {
 		c.deadline = deadline
-		c.headStart = min(max(deadline.Sub(now), 0)/6, c.timing.Renew) // The limit applies during a restart-hold.
+		c.headStart = c.headStartFor(max(deadline.Sub(now), 0))
 		actions = append(actions, SetDeadline{deadline})
 	}
 	return append(actions, acquisitions...)
+}
+
+// headStartFor returns the head start for a deadline that the fence gets with the given time left. The fence subtracts an
+// eighth and a few milliseconds, and rounds the rest down; see fence.Timeout.
+func (c *Client) headStartFor(left time.Duration) time.Duration {
+	limit := c.timing.Renew * 3 / 2 // for the long lease of a restart-hold, during which the fence is rearmed
+	return min(left/5+5*time.Millisecond, limit)
 }
 
 // sendRequests returns the requests that are due.

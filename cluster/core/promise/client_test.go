@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"vipd/vip/fence"
 )
 
 // started returns a voter that has finished its startup wait, and the time at which it did.
@@ -281,7 +283,7 @@ func TestRetainDoesNotProlongAGrant(t *testing.T) {
 }
 
 // A new voter has granted one of two addresses to a rival, so the holder cannot renew that one. The fence has a single
-// deadline and closes an eighth before it, and the other address must not suffer from that.
+// deadline and closes before it, and the other address must not suffer from that.
 func TestExpiringAddressLeavesTheFenceOpen(t *testing.T) {
 	lan := Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: fast.Margin}
 	for _, timing := range []Timing{fast, lan, wan} {
@@ -301,7 +303,7 @@ func TestExpiringAddressLeavesTheFenceOpen(t *testing.T) {
 		exchange(now, rival, added, Want{Address: x1, Generation: 2, Rank: Chosen}, former)
 		exchange(now, holder, former, VotersCommitted{2, []string{"n0", "n1"}}, added)
 
-		fenceClosesAt := now.Add(timing.Lease * 7 / 8)
+		fenceClosesAt := now.Add(fence.Timeout(timing.Lease))
 		for now = holder.Deadline(); now.Before(fenceClosesAt); now = holder.Deadline() {
 			exchange(now, rival, added, Tick{}, former)
 			exchange(now, holder, former, Tick{}, added)
@@ -311,6 +313,21 @@ func TestExpiringAddressLeavesTheFenceOpen(t *testing.T) {
 		}
 		if !holder.addresses[other].held {
 			t.Errorf("lease %v: the other address was given up too", timing.Lease)
+		}
+	}
+}
+
+// However much is left of an address's grants when the client acquires it, the client gives it up before the fence closes.
+func TestHeadStartPrecedesTheFence(t *testing.T) {
+	lan := Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: fast.Margin}
+	for _, timing := range []Timing{fast, lan, wan} {
+		c := NewClient(7, 0, timing)
+		for left := timing.Renew / 2; left <= timing.Lease; left += 100 * time.Microsecond {
+			if heldFor := left - c.headStartFor(left); heldFor >= fence.Timeout(left) {
+				t.Errorf("lease %v, %v left: the client keeps the address for %v, but the fence closes after %v",
+					timing.Lease, left, heldFor, fence.Timeout(left))
+				break
+			}
 		}
 	}
 }
