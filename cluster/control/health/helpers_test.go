@@ -2,6 +2,7 @@ package health
 
 import (
 	"net/netip"
+	"sync/atomic"
 
 	"vipd/bond"
 	"vipd/cluster/core/promise"
@@ -12,6 +13,11 @@ import (
 type broadcasts []promise.ReportMessage
 
 func (b *broadcasts) SendReport(m promise.ReportMessage) { *b = append(*b, m) }
+
+// reportCounter counts the reports of a Reporter that runs in another goroutine.
+type reportCounter struct{ atomic.Int32 }
+
+func (c *reportCounter) SendReport(promise.ReportMessage) { c.Add(1) }
 
 // fakeHost has fixed interfaces, or fails to list them.
 type fakeHost struct {

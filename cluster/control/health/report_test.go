@@ -109,16 +109,43 @@ func TestReportOfUnfitNode(t *testing.T) {
 
 // An unchanged report wakes no component, and is not sent before the next tick.
 func TestUnchangedReportIsNotSent(t *testing.T) {
-	r, sent := reporterOf(clustertest.ClusterOf(t, "a"))
-	changed := loop.Subscribe(&r.opts.Store.Changed)
-	r.report()
-	clustertest.Await(t, "the first notification", changed)
-	r.report()
-	clustertest.Diff(t, "notifications", 0, len(changed))
-	r.SetStopping(true)
-	r.report()
-	clustertest.Diff(t, "notifications", 1, len(changed))
-	clustertest.Diff(t, "reports", 2, len(*sent))
+	view := clustertest.ClusterOf(t, "a")
+	synctest.Test(t, func(t *testing.T) {
+		r, sent := reporterOf(view)
+		changed := loop.Subscribe(&r.opts.Store.Changed)
+		r.report()
+		clustertest.Await(t, "the first notification", changed)
+		r.report()
+		clustertest.Diff(t, "notifications", 0, len(changed))
+		r.SetStopping(true)
+		r.report()
+		clustertest.Diff(t, "notifications", 1, len(changed))
+		clustertest.Diff(t, "reports", 2, len(*sent))
+	})
+}
+
+// A peer that starts just after a report was sent cannot probe this node until it gets the next one. That takes at most a
+// tick, whenever the report last changed.
+func TestChangeDoesNotPostponeTheNextReport(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a")
+	for offset := time.Duration(0); offset < loop.Tick; offset += loop.Tick / 20 {
+		synctest.Test(t, func(t *testing.T) {
+			r, _ := reporterOf(view)
+			var sent reportCounter
+			r.opts.Peers = &sent
+			go func() { _ = r.Run(t.Context()) }()
+			time.Sleep(loop.UntilTick() + offset)
+			r.SetStopping(true)
+			synctest.Wait()
+			before := sent.Load()
+
+			time.Sleep(loop.Tick)
+			synctest.Wait()
+			if sent.Load() == before {
+				t.Errorf("a report that changed %v after a tick was not repeated within a tick", offset)
+			}
+		})
+	}
 }
 
 // The peers measure downtime from reports, so a stall in the middle of one must not hold back the next.

@@ -61,7 +61,7 @@ type Reporter struct {
 	// The following are used only by Run.
 	view       *state.State // from which the last report was composed
 	last       promise.ReportMessage
-	sentAt     time.Time
+	repeatAt   time.Time // the next tick
 	flaps      placement.Flaps
 	blackholes blackholes
 	probeGaps  probeGaps
@@ -96,7 +96,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 			r.report()
 			loop.Sleep(ctx, min(restFactor*time.Since(began), r.view.Profile.Renew))
 		}
-		return loop.UntilTick()
+		return time.Until(r.repeatAt)
 	})
 	return nil
 }
@@ -112,8 +112,7 @@ func (r *Reporter) isOutdatedBy(view *state.State) bool {
 	return !view.SharesPlacementInputs(r.view) || view.Voters.Index != r.view.Voters.Index
 }
 
-// isRepetitionDue allows a quarter of a tick for jitter.
-func (r *Reporter) isRepetitionDue() bool { return time.Since(r.sentAt) >= loop.Tick*3/4 }
+func (r *Reporter) isRepetitionDue() bool { return !time.Now().Before(r.repeatAt) }
 
 // report composes a report, stores it for the local components, and sends it if that is due.
 func (r *Reporter) report() {
@@ -129,8 +128,11 @@ func (r *Reporter) report() {
 		r.last = promise.ReportMessage{Node: self.Node, Incarnation: self.Incarnation, Seq: r.last.Seq + 1, Body: body}
 		changed = r.opts.Store.put(self.Node, r.last.Seq, report)
 	}
-	if changed || r.isRepetitionDue() {
-		r.sentAt = time.Now()
+	isDue := r.isRepetitionDue()
+	if isDue {
+		r.repeatAt = time.Now().Add(loop.UntilTick())
+	}
+	if changed || isDue {
 		r.opts.Peers.SendReport(r.last)
 	}
 }
