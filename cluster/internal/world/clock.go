@@ -85,7 +85,6 @@ func (h *Host) newTimer(owner *process) *timer {
 	defer h.world.mu.Unlock()
 	t := &timer{owner: owner, changed: sync.NewCond(&h.world.mu)}
 	h.timers[t] = true
-	owner.openTimers++
 	return t
 }
 
@@ -160,7 +159,6 @@ func (t *timer) Close() error {
 	}
 	t.closed = true
 	delete(h.timers, t)
-	t.owner.openTimers--
 	if t.owner.stopRequested && !t.owner.runsLeaseLoop() {
 		h.recordStoppedVoter()
 	}

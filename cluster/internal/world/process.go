@@ -33,7 +33,6 @@ type process struct {
 	delayed       []func() // effects that take place when the process continues
 	status        memberStatus
 	helper        *helper
-	openTimers    int
 
 	// A request of vipctl runs in the caller's goroutine, but must not outlive the process.
 	serving       context.Context
@@ -112,7 +111,14 @@ func (h *Host) start() (*process, error) {
 
 // runsLeaseLoop reports whether the daemon renews and grants leases. Only that loop has kernel timers, and it closes them
 // when it ends. The caller holds the world's mu.
-func (p *process) runsLeaseLoop() bool { return p.openTimers > 0 }
+func (p *process) runsLeaseLoop() bool {
+	for t := range p.host.timers {
+		if t.owner == p {
+			return true
+		}
+	}
+	return false
+}
 
 // beginRequest reports whether the process still accepts a request. If so, the caller must call p.requests.Done.
 func (p *process) beginRequest() bool {
