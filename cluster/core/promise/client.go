@@ -649,8 +649,9 @@ func (c *Client) updateHeld(now Instant) []ClientAction {
 	return append(actions, acquisitions...)
 }
 
-// headStartFor returns the head start for a deadline that the fence gets with the given time left. The fence subtracts an
-// eighth and a few milliseconds, and rounds the rest down; see fence.Timeout.
+// headStartFor returns the head start for a deadline that the fence gets with the given time left. The fence closes early
+// by an eighth of that time plus 2 ms, and rounding adds up to 4 ms or about 5 %; see fence.Timeout. A fifth plus 5 ms
+// exceeds that sum for any time left with which an address is acquired.
 func (c *Client) headStartFor(left time.Duration) time.Duration {
 	limit := c.timing.Renew * 3 / 2 // for the long lease of a restart-hold, during which the fence is rearmed
 	return min(left/5+5*time.Millisecond, limit)

@@ -285,7 +285,6 @@ func TestRetainDoesNotProlongAGrant(t *testing.T) {
 // A new voter has granted one of two addresses to a rival, so the holder cannot renew that one. The fence has a single
 // deadline and closes before it, and the other address must not suffer from that.
 func TestExpiringAddressLeavesTheFenceOpen(t *testing.T) {
-	lan := Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: fast.Margin}
 	for _, timing := range []Timing{fast, lan, wan} {
 		former, now := started("n0")
 		added, _ := started("n1")
@@ -319,7 +318,6 @@ func TestExpiringAddressLeavesTheFenceOpen(t *testing.T) {
 
 // However much is left of an address's grants when the client acquires it, the client gives it up before the fence closes.
 func TestHeadStartPrecedesTheFence(t *testing.T) {
-	lan := Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: fast.Margin}
 	for _, timing := range []Timing{fast, lan, wan} {
 		c := NewClient(7, 0, timing)
 		for left := timing.Renew / 2; left <= timing.Lease; left += 100 * time.Microsecond {

@@ -8,6 +8,7 @@ import (
 
 var (
 	fast = Timing{Renew: 100 * time.Millisecond, Lease: 260 * time.Millisecond, Margin: 10 * time.Millisecond}
+	lan  = Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: 10 * time.Millisecond}
 	wan  = Timing{Renew: 500 * time.Millisecond, Lease: 3 * time.Second, Margin: 50 * time.Millisecond}
 	x1   = netip.MustParseAddr("10.0.0.1")
 )
