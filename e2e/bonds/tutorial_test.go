@@ -21,9 +21,9 @@ import (
 var webVIP = netip.MustParseAddr("192.168.1.100")
 
 const (
-	// unplugLimit bounds the median downtime after the active member of a bond with miimon 20 ms loses its link. On hardware
-	// that is about 20 ms, but this machine is emulated and shares its CPUs.
-	unplugLimit = 200 * time.Millisecond
+	// unplugLimit bounds the median downtime after the active member of a bond with miimon 20 ms loses its link. That
+	// downtime is about 20 ms, but the probe measures it in steps of 40 ms.
+	unplugLimit = 100 * time.Millisecond
 	// moveLimit bounds the downtime of a planned move. It is less than a failover takes with the wan profile.
 	moveLimit = 2 * time.Second
 	// failoverLimit bounds the downtime after the holder loses all links: the wan profile's lease plus a margin.
@@ -143,10 +143,8 @@ func (s *scenario) watch() *probe.Probe {
 	s.Helper()
 	o := s.ProbeOptions(webVIP)
 	o.Source4 = netip.MustParseAddr("192.168.1.200")
-	// The probe runs at real-time priority. At an interval of 10 ms it takes about half of an emulated CPU, for which the
-	// kernel thread that monitors the bond's links also competes.
-	o.Interval = 40 * time.Millisecond
-	o.Threshold = o.Interval // Every lost request counts as an outage.
+	o.Interval = 40 * time.Millisecond // Every request costs emulation time.
+	o.Threshold = o.Interval           // Every lost request counts as an outage.
 	o.CensusInterval = 100 * time.Millisecond
 	p, err := probe.Start(o)
 	s.Must(err)
@@ -294,7 +292,7 @@ func (s *scenario) unplugAll(w *probe.Probe, n *harness.Node) {
 	unplugged := time.Now()
 	s.Must(errors.Join(n.Host.Port.CutCarrier(), n.Host.ExtraPorts[0].CutCarrier()))
 	s.Await(n.Name+" releases the VIP", func(context.Context) error {
-		// Starting ip(8) can take seconds on an emulated machine, which would count towards the delay.
+		// The time that ip(8) takes to start would count towards the delay.
 		return n.Host.Do(func() error {
 			if isConfigured, err := vip.HasAddress(webVIP); !isConfigured {
 				return err

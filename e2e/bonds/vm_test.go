@@ -26,7 +26,6 @@ func runInMachine(t *testing.T, pattern string) {
 		Pattern:   pattern,
 		Programs:  []string{"ip", "/bin/sh", filepath.Join(bin, "vipd"), filepath.Join(bin, "vipctl")},
 		Env:       []string{"VIPD_BIN=" + bin},
-		CPUs:      2,
 		MemoryMiB: 1024,
 	})
 }

@@ -29,7 +29,6 @@ func TestLongInMachine(t *testing.T) {
 		Modules:   append([]string{"ip_vs", "ip_vs_rr"}, vm.DefaultModules...),
 		Programs:  []string{"ip", "keepalived", filepath.Join(bin, "vipd"), filepath.Join(bin, "vipctl")},
 		Env:       []string{"VIPD_BIN=" + bin},
-		CPUs:      2,
 		MemoryMiB: 1024,
 	})
 }

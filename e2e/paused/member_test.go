@@ -42,7 +42,8 @@ func start(t *testing.T, c *harness.Cluster, host *lab.Host) *vm.Machine {
 		Programs: []string{"ip", filepath.Join(bin, "vipd")},
 		Modules:  []string{"virtio_pci", "virtio_net", "nf_tables", "nft_*"},
 		Env:      []string{"VIPD_BIN=" + bin, addressEnv + "=" + host.IPv4.String(), tokenEnv + "=" + token.Token},
-		CPUs:     2, Cable: cable, MAC: host.MAC,
+		Cable:    cable,
+		MAC:      host.MAC,
 	})
 }
 

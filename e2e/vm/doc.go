@@ -14,5 +14,7 @@
 // Inside, the test binary runs as root, with its testdata below the working directory and VIPD_VM set in the
 // environment. The loopback interface is down. Tests that need several hosts use network namespaces and veth pairs.
 //
-// Timing inside the machine is imprecise, because every instruction is emulated.
+// The machine runs in virtual time: its clock counts instructions, as on a single CPU that executes 500 million per second. A
+// slow or busy host therefore makes a test take longer, but does not change the times that the test measures. Only a machine
+// that is connected to the host through [Options.Cable] runs in real time, and its timing is imprecise.
 package vm

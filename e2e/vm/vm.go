@@ -37,11 +37,10 @@ type Options struct {
 	// Programs lists host programs, such as "ip", to copy into the machine at the same path, with their shared
 	// libraries.
 	Programs []string
-	// CPUs is the number of emulated CPUs. The default is one.
-	CPUs int
 	// MemoryMiB is the machine's memory. Zero means 512.
 	MemoryMiB int
-	// Cable is an optional tap device for the machine's eth0, and MAC is that interface's address.
+	// Cable is an optional tap device for the machine's eth0, and MAC is that interface's address. A machine with a cable
+	// runs in real time.
 	Cable *os.File
 	MAC   net.HardwareAddr
 }
@@ -118,9 +117,6 @@ func report(t *testing.T, got results) {
 }
 
 func withDefaults(o Options) Options {
-	if o.CPUs == 0 {
-		o.CPUs = 1
-	}
 	if o.MemoryMiB == 0 {
 		o.MemoryMiB = 512
 	}
