@@ -74,6 +74,16 @@ type groupHistory struct {
 	releasedAt  []time.Time // when hosts have recently stopped serving the group
 }
 
+// isProbedElsewhere reports whether a host other than the named one was running the group's conflict probe at the last check.
+func (g *groupHistory) isProbedElsewhere(name string) bool {
+	for h, own := range g.hosts {
+		if h.Name != name && own.probedAt.After(g.servedAt) && time.Since(own.probedAt) <= probeTime+checkInterval {
+			return true
+		}
+	}
+	return false
+}
+
 // placeHistory is what the availability check remembers about a host's place in line for a group, by its own view.
 type placeHistory struct {
 	isAssigned    bool
@@ -267,6 +277,9 @@ func (w *World) followGroup(g *groupHistory) {
 		g.generation = assignment.Generation
 		g.reassignedAt = now
 		g.hasFailedTarget = false
+		if g.isProbedElsewhere(assignment.Holder) {
+			g.probedAt = now // The new holder has to begin its own probe, even if it has probed before.
+		}
 	}
 	w.followTarget(g, assignment)
 	for _, h := range w.hosts {

@@ -118,3 +118,18 @@ func TestFailoverRightAfterFirstProbe(t *testing.T) {
 		w.awaitTakeover("g2", holder, failover)
 	})
 }
+
+// A new group moves back and forth before any probe has finished. Its last holder serves it after one more probe.
+func TestGroupReturnsDuringProbe(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		groups := w.addGroup()
+		groups[1].Probe = true
+		groups[1].Priorities = map[string]int{"a": 150}
+		w.inBackground(func() { try(w.Host("b"), api.ApplyRequest{Groups: groups, Force: true}) })
+		for _, node := range []string{"c", "a", "c", "a", "c", "a"} { // This outlasts the time for placing a new group.
+			w.Sleep(probeTime - 50*time.Millisecond)
+			w.inBackground(func() { try(w.Host("b"), api.MoveRequest{Group: "g2", Node: node}) })
+		}
+		w.awaitHolder("g2", w.Host("a"), probeTime+handoverTime)
+	})
+}
