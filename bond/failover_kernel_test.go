@@ -23,11 +23,10 @@ func TestKernelFailoverDowntime(t *testing.T) {
 	p.awaitReplies(t, peer, "initial replies", settleTimeout)
 
 	port := map[string]string{"eth0": "p0", "eth1": "p1"}
-	var downtimes, baseline []time.Duration
+	var downtimes []time.Duration
 	for range 20 {
 		active := h.status("bond0").Active
 		pulled := time.Now()
-		baseline = append(baseline, p.downtime(pulled.Add(-100*time.Millisecond), pulled))
 		peer.down(port[active])
 		h.awaitStatus("bond0", "another active member", func(s Status) bool { return s.Active != "" && s.Active != active })
 		p.awaitReplies(t, peer, "replies from the other member", settleTimeout)
@@ -38,9 +37,8 @@ func TestKernelFailoverDowntime(t *testing.T) {
 		p.awaitReplies(t, peer, "replies after the repair", settleTimeout)
 	}
 	median := logPercentiles(t, "downtime after losing the active member, miimon 20 ms", downtimes)
-	usual := logPercentiles(t, "longest gap in the 100 ms before, for comparison", baseline)
-	if median > usual+500*time.Millisecond {
-		t.Errorf("median downtime %s, want at most 500ms above the baseline of %s", median, usual)
+	if limit := 100 * time.Millisecond; median > limit {
+		t.Errorf("median downtime = %v, want at most %v", median, limit)
 	}
 }
 
