@@ -203,7 +203,6 @@ func (c *Control) addLeader() {
 		Log:              log,
 		Raft:             c.core.Raft,
 		Health:           c.Health,
-		LogEnd:           func(node string) consensus.LogPosition { return c.core.Progress.Of(node).Disk.End },
 		SinceLastRenewal: c.core.Lease.SinceLastRenewal,
 	})
 	scheduler := leader.NewScheduler(leader.SchedulerOptions{

@@ -8,7 +8,6 @@ import (
 
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
-	"vipd/cluster/core/progress"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/state"
@@ -143,7 +142,6 @@ type Network interface {
 
 // Progress says how far the members have come; see [progress.Tracker].
 type Progress interface {
-	Of(node string) progress.Progress
 	GuardedByAll(view *state.State, specIndex uint64) bool
 }
 

@@ -7,11 +7,9 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/consensus"
 	"vipd/cluster/loop"
 )
 
@@ -20,7 +18,6 @@ const stepDownRetry = 50 * time.Millisecond
 // Raft is the part of [consensus.Node] that a [Transfer] uses.
 type Raft interface {
 	Leads() bool
-	LastPersisted() consensus.LogPosition
 	Transfer(ctx context.Context, voter string) error
 }
 
@@ -29,8 +26,6 @@ type TransferOptions struct {
 	Log    *slog.Logger
 	Raft   Raft
 	Health *health.Store
-	// LogEnd returns how far the log of another node reaches.
-	LogEnd func(node string) consensus.LogPosition
 	// SinceLastRenewal returns how long ago this voter last received a lease renewal from a node.
 	SinceLastRenewal func(node string) time.Duration
 }
@@ -39,18 +34,11 @@ type TransferOptions struct {
 type Transfer struct {
 	TransferOptions
 	wake chan struct{}
-
-	mu        sync.Mutex
-	attempted map[string]consensus.LogPosition // this node's log position at the last transfer to each voter
 }
 
 // NewTransfer returns a Transfer. It starts nothing.
 func NewTransfer(o TransferOptions) *Transfer {
-	return &Transfer{
-		TransferOptions: o,
-		wake:            loop.Subscribe(&o.Health.Changed),
-		attempted:       map[string]consensus.LogPosition{},
-	}
+	return &Transfer{TransferOptions: o, wake: loop.Subscribe(&o.Health.Changed)}
 }
 
 // StepDown returns once this node no longer leads, or if no other voter can take over.
@@ -143,26 +131,9 @@ func hasBlockedRegistration(cluster health.Cluster) bool {
 
 // transferTo transfers leadership to a voter, and reports whether that succeeded.
 func (t *Transfer) transferTo(ctx context.Context, voter string) bool {
-	if !t.beginAttempt(voter) {
-		return false
-	}
 	err := t.Raft.Transfer(ctx, voter)
 	if err != nil && ctx.Err() == nil {
 		t.Log.Warn("cannot transfer leadership", "to", voter, "error", err)
 	}
 	return err == nil
-}
-
-// beginAttempt records an attempt to transfer to a voter. It returns false if the voter has not caught up since the
-// previous attempt, which Raft may still be working on. A second transfer would queue behind it, and this node would
-// accept no commands the next time it leads (github.com/hashicorp/raft/issues/696).
-func (t *Transfer) beginAttempt(voter string) bool {
-	logEnd := t.LogEnd(voter)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if previous, found := t.attempted[voter]; found && logEnd.HasLost(previous) {
-		return false
-	}
-	t.attempted[voter] = t.Raft.LastPersisted()
-	return true
 }

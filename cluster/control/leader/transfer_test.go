@@ -35,21 +35,6 @@ func TestNoTransferToStoppingVoter(t *testing.T) {
 	clustertest.Diff(t, "another voter is available", false, transfer.TransferToAny(t.Context()))
 }
 
-func TestNoSecondTransferToLaggingVoter(t *testing.T) {
-	t.Parallel()
-	a, _ := clustertest.RaftOfTwo(t)
-	reports := parttest.Store(a.View())
-	transfer := newTestTransfer(a, reports)
-	now := a.LastPersisted()
-	transfer.attempted["b"] = now
-	logEnd := consensus.LogPosition{Term: now.Term, Index: now.Index - 1, CurrentTerm: now.CurrentTerm}
-	transfer.LogEnd = func(string) consensus.LogPosition { return logEnd }
-	clustertest.Diff(t, "transferred while b is behind", false, transfer.transferTo(t.Context(), "b"))
-	clustertest.Diff(t, "a leads", true, a.Leads())
-	logEnd = now
-	clustertest.Diff(t, "transferred", true, transfer.transferTo(t.Context(), "b"))
-}
-
 // A node that cannot reach a peer by TCP counts as blocked only while the state has not registered its process.
 func TestHasBlockedRegistration(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
@@ -66,7 +51,6 @@ func newTestTransfer(raft *consensus.Node, reports *health.Store) *Transfer {
 		Log:              clustertest.Quiet(),
 		Raft:             raft,
 		Health:           reports,
-		LogEnd:           func(string) consensus.LogPosition { return raft.LastPersisted() },
 		SinceLastRenewal: func(string) time.Duration { return 0 },
 	})
 }

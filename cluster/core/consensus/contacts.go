@@ -21,6 +21,8 @@ type contact struct {
 	respondedAt  time.Time  // when the latest response arrived
 	isFailing    bool       // the last request got no response
 	acknowledged uint64     // the index of the last entry that the peer has acknowledged
+	isAppending  bool       // the peer has not acknowledged the latest append
+	transferTerm uint64     // the last term in which this node began to transfer its leadership to the peer
 	responded    loop.Topic // notified on each response
 }
 
@@ -48,13 +50,36 @@ func (c *contacts) record(id raft.ServerID, sentAt time.Time, err error) {
 	}
 }
 
+// recordAppending records that Raft has begun an append to a peer.
+func (c *contacts) recordAppending(id raft.ServerID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.peer(id).isAppending = true
+}
+
 // recordAcknowledged records that a peer has the leader's log up to an index.
 func (c *contacts) recordAcknowledged(id raft.ServerID, index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peer(id)
 	p.acknowledged = index
+	p.isAppending = false
 	p.responded.Notify()
+}
+
+// beginTransfer records a leadership transfer to a peer, given the leader's term and last index. It returns false if an earlier
+// transfer may still be waiting for Raft's replication to that peer. A second one could block behind it forever, and this node
+// would refuse all commands whenever it leads (github.com/hashicorp/raft/issues/696).
+func (c *contacts) beginTransfer(id raft.ServerID, term, lastIndex uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.peer(id)
+	isReplicating := p.isAppending || p.acknowledged < lastIndex
+	if p.transferTerm == term && isReplicating {
+		return false
+	}
+	p.transferTerm = term
+	return true
 }
 
 // reachable reports whether the last request to a peer got a response.

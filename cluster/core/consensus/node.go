@@ -390,7 +390,8 @@ func (n *Node) DisableCampaign(disabled bool) { n.transport.campaignDisabled.Sto
 //
 // Raft refuses all commands during a transfer, and a transfer to a silent voter lasts until its timeout. Transfer therefore fails
 // at once unless the voter has responded to a heartbeat or an append within the past second. Right after an election, that can
-// exclude a healthy voter.
+// exclude a healthy voter. Another transfer to the same voter in the same term also fails at once, unless that voter has
+// acknowledged the whole log.
 func (n *Node) Transfer(ctx context.Context, voter string) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
@@ -400,6 +401,9 @@ func (n *Node) Transfer(ctx context.Context, voter string) error {
 	}
 	if !n.transport.contacts.respondedWithin(server.ID, heartbeatTimeout) {
 		return fmt.Errorf("%s has not responded in the last %v", voter, heartbeatTimeout)
+	}
+	if !n.transport.contacts.beginTransfer(server.ID, n.Term(), n.raft().LastIndex()) {
+		return fmt.Errorf("%s has not caught up since the last attempt", voter)
 	}
 	return await(ctx, n.raft().LeadershipTransferToServer(server.ID, server.Address))
 }

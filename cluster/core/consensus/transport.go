@@ -95,6 +95,7 @@ func (t *transport) AppendEntries(
 	if isHeartbeat(args) {
 		return t.sendAppend(id, target, args, resp)
 	}
+	t.contacts.recordAppending(id)
 	if err := t.awaitDemotionCommit(id, args); err != nil {
 		return err
 	}

@@ -68,7 +68,6 @@ func (w *World) controlUntilHijacked(ctx context.Context, s core.Services, runCo
 type adversary struct {
 	world    *World
 	services core.Services
-	offered  sync.Map // the voters to which it has offered the leadership
 }
 
 // method is one method of one of the interfaces in core.Services.
@@ -115,13 +114,6 @@ func (a *adversary) call(ctx context.Context, m method) {
 	var arguments []reflect.Value
 	for parameter := range m.value.Type().Ins() {
 		arguments = append(arguments, reflect.ValueOf(a.argument(ctx, m, parameter)))
-	}
-	// A second transfer to a lagging voter blocks a goroutine of the Raft library forever (see leader.Transfer). That is only
-	// an outage, but a simulated run cannot end while a goroutine remains.
-	if m.name == "Transfer" {
-		if _, isRepeated := a.offered.LoadOrStore(arguments[1].String(), true); isRepeated {
-			return
-		}
 	}
 	m.value.Call(arguments)
 }
