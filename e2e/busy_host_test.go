@@ -20,7 +20,8 @@ func TestPriorityOfHelperAndScript(t *testing.T) {
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: 1, Config: "script_dirs: [" + dir + "]\nscript_user: root\n"}))
 	s.awaitHealthy()
 	// In proc_pid_stat(5), field 4 is the parent, 19 the nice value and 41 the policy. A shell runs between the helper
-	// and a hook. The helper starts scripts from one thread of lower priority, which sorts last and is dropped by head.
+	// and a hook. The helper starts scripts from one thread of lower priority, which this test must ignore.
+	// That thread has the highest nice value, so `sort -n | head -n -1` removes its line.
 	script(t, dir, "hook", `cd `+dir+`
 helper=$(cut -d' ' -f4 /proc/$PPID/stat)
 echo "helper: $(cut -d' ' -f19,41 /proc/$helper/task/*/stat | sort -n | head -n -1 | uniq)" >partial

@@ -124,8 +124,8 @@ func TestUnchangedReportIsNotSent(t *testing.T) {
 	})
 }
 
-// A peer that starts just after a report was sent cannot probe this node until it gets the next one. That takes at most a
-// tick, whenever the report last changed.
+// A peer that starts just after a report was sent cannot probe this node until the next report arrives. The wait must
+// not exceed a tick, even if the last report was sent between two ticks because of a change.
 func TestChangeDoesNotPostponeTheNextReport(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a")
 	for offset := time.Duration(0); offset < loop.Tick; offset += loop.Tick / 20 {

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// stallingLog stores entries, but once stalls is set, it returns only after resume is closed.
+// stallingLog is a log store whose writes can hang. While stalls is true, StoreLogs blocks until resume is closed.
 type stallingLog struct {
 	raft.LogStore
 	stalls *atomic.Bool
@@ -23,8 +23,8 @@ func (l stallingLog) StoreLogs(entries []*raft.Log) error {
 	return err
 }
 
-// A voter responds to heartbeats, but its response to an append is overdue. However often the leader
-// tries to transfer to that voter, it accepts commands afterwards, and a transfer succeeds once the voter has responded.
+// A voter whose disk hangs still responds to heartbeats, but cannot take over the leadership. The leader must accept commands
+// after several failed transfers to that voter, and a transfer must succeed once the disk works again.
 func TestRepeatedTransfersToAStalledVoter(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		a, b, _ := threeVoters(t)
