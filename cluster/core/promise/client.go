@@ -653,7 +653,9 @@ func (c *Client) updateHeld(now Instant) []ClientAction {
 // by an eighth of that time plus 2 ms, and rounding adds up to 4 ms or about 5 %; see fence.Timeout. A fifth plus 5 ms
 // exceeds that sum for any time left with which an address is acquired.
 func (c *Client) headStartFor(left time.Duration) time.Duration {
-	limit := c.timing.Renew * 3 / 2 // for the long lease of a restart-hold, during which the fence is rearmed
+	// The fence is rearmed while a grant outlasts the profile's lease, so the head start need not grow with such a grant.
+	left = min(left, c.timing.Lease) // for a grant under an earlier, slower profile
+	limit := c.timing.Renew * 3 / 2  // for the long lease of a restart-hold
 	return min(left/5+5*time.Millisecond, limit)
 }
 

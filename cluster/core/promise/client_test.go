@@ -20,7 +20,12 @@ func started(name string) (*Voter, Instant) {
 
 // exchange gives a client an event, and then delivers its requests and their responses until none is left.
 func exchange(now Instant, c *Client, voter *Voter, event ClientEvent, moreVoters ...*Voter) {
-	for _, action := range c.Step(now, event) {
+	deliver(now, c, c.Step(now, event), voter, moreVoters...)
+}
+
+// deliver is like exchange, but begins with actions that the client has already returned.
+func deliver(now Instant, c *Client, actions []ClientAction, voter *Voter, moreVoters ...*Voter) {
+	for _, action := range actions {
 		send, _ := action.(SendRequest)
 		for _, v := range append(moreVoters, voter) {
 			if v.name != send.To {
@@ -344,6 +349,31 @@ func TestSlowerTimingKeepsTheAddresses(t *testing.T) {
 	exchange(now.Add(fast.Renew), c, own, TimingChanged{Timing: wan}, waiting)
 	if !c.addresses[x1].held {
 		t.Error("the client has given up an address whose grants are as fresh as usual")
+	}
+}
+
+// The timing becomes faster while the responses to a renewal are in flight. Near the end of those long grants, a voter that
+// grants nothing extends the lease before the other two extend the address.
+func TestFasterTimingKeepsTheAddresses(t *testing.T) {
+	own, now := started("n0")
+	late, _ := started("n1")
+	waiting := NewVoter("n2", now, 1, lan, wan.Lease)
+	waiting.Step(now, LogConfigured{1})
+	for _, v := range []*Voter{own, late} {
+		v.Step(now, Batch[VoterEvent]{TimingChanged{Timing: lan}, MaxLeaseStored{Lease: lan.Lease}})
+	}
+	c := NewClient(7, 0, lan)
+	exchange(now, c, own, VotersCommitted{1, []string{"n0", "n1", "n2"}}, late, waiting)
+	exchange(now, c, own, Want{Address: x1, Generation: 1}, late, waiting)
+
+	now = now.Add(lan.Renew)
+	inFlight := c.Step(now, Tick{})
+	c.Step(now, TimingChanged{Timing: fast})
+	deliver(now, c, inFlight, own, late, waiting)
+
+	exchange(now.Add(lan.Lease-fast.Renew), c, own, Tick{}, waiting)
+	if !c.addresses[x1].held {
+		t.Error("the client has given up an address whose grants last for another renewal interval")
 	}
 }
 
