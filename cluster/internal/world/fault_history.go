@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/wiring"
+	"vipd/vip/fence"
 )
 
 // faultHistory records when the network and the cluster as a whole were last disturbed. The world's mu guards it.
@@ -482,9 +483,10 @@ func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 	history := &h.faults
 	view := h.world.history.view
 	// A lease bridges the commit only if that leaves time for the renewal after it, which takes a round trip. A new voter
-	// needs one more, to start a session.
+	// needs one more, to start a session. The samples miss the beginning and the end of the wait.
+	const unobserved = statusInterval + checkInterval
 	roundTrip := 2 * h.world.slowestDelay()
-	spare := view.Profile.Lease*7/8 - view.Profile.Renew - roundTrip
+	spare := h.world.shortestFenceTime() - view.Profile.Renew - roundTrip - unobserved
 	mayVote := view.Votes(h.Name) || status.newestConfig > view.Voters.Index
 	isNewVoter := mayVote && now.Sub(history.nonVoterAt) <= view.Profile.Lease
 	if isNewVoter {
@@ -505,6 +507,15 @@ func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 	case view.Votes(h.Name) && status.caughtUp: // The replay after a restart is no change.
 		history.changingAt = now
 	}
+}
+
+// shortestFenceTime returns for how long one lease renewal keeps the fence open on the host whose system time runs fastest.
+func (w *World) shortestFenceTime() time.Duration {
+	fastest := 1.0
+	for _, h := range w.hosts {
+		fastest = max(fastest, h.kernelTime.rate)
+	}
+	return time.Duration(float64(fence.Timeout(w.history.view.Profile.Lease)) / fastest)
 }
 
 // sampleAssignments records whether a node claims a group by an assignment that has been replaced, or has taken one over

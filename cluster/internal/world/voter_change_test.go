@@ -344,3 +344,28 @@ func TestMembershipChangesWithARemoteVoter(t *testing.T) {
 		})
 	}
 }
+
+// If a round trip to a quorum takes more than an eighth of a lease, the holder's fence can close during a change of the voters,
+// especially if the holder's system time runs fast. The same host serves again as soon as a renewal succeeds.
+func TestMembershipChangeWithADistantWitness(t *testing.T) {
+	need.Time(t)
+	const latency = 30 * time.Millisecond
+	Play(t, pairWithWitness, func(w *World) {
+		holder, standby, witness := w.Host("a"), w.Host("b"), w.Host("c")
+		w.Delay(w.Hosts(witness), []*Host{witness}, latency)
+		w.Delay([]*Host{witness}, w.Hosts(witness), latency)
+		holder.SetClockRates(1, 1.1)
+		setProfile(w, holder, state.Fast)
+		w.Move("g1", holder)
+
+		for offset := time.Duration(0); offset < state.Fast.Renew; offset += state.Fast.Renew / 20 {
+			for _, role := range []string{"learner", "voter"} {
+				w.stays("g1", holder, 2*time.Second+offset)
+				mustCall(holder, api.RoleRequest{Node: standby.Name, Role: role})
+				for end := time.Now().Add(2 * time.Second); time.Now().Before(end); w.Sleep(time.Millisecond) {
+					w.Within(2*latency, "the holder serves again", func() bool { return holder.Holds("g1") })
+				}
+			}
+		}
+	})
+}
