@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"vipd/cluster/control/health"
 	"vipd/cluster/loop"
 )
@@ -33,12 +35,17 @@ type TransferOptions struct {
 // Transfer transfers Raft leadership to another voter.
 type Transfer struct {
 	TransferOptions
-	wake chan struct{}
+	wake       chan struct{}
+	failureLog rate.Sometimes // Callers retry many times per second.
 }
 
 // NewTransfer returns a Transfer. It starts nothing.
 func NewTransfer(o TransferOptions) *Transfer {
-	return &Transfer{TransferOptions: o, wake: loop.Subscribe(&o.Health.Changed)}
+	return &Transfer{
+		TransferOptions: o,
+		wake:            loop.Subscribe(&o.Health.Changed),
+		failureLog:      rate.Sometimes{Interval: time.Second},
+	}
 }
 
 // StepDown returns once this node no longer leads, or if no other voter can take over.
@@ -133,7 +140,7 @@ func hasBlockedRegistration(cluster health.Cluster) bool {
 func (t *Transfer) transferTo(ctx context.Context, voter string) bool {
 	err := t.Raft.Transfer(ctx, voter)
 	if err != nil && ctx.Err() == nil {
-		t.Log.Warn("cannot transfer leadership", "to", voter, "error", err)
+		t.failureLog.Do(func() { t.Log.Warn("cannot transfer leadership", "to", voter, "error", err) })
 	}
 	return err == nil
 }
