@@ -19,9 +19,9 @@ type LogPosition struct {
 	Checksum uint64 `json:"checksum,omitempty"`
 }
 
-// HasLost reports whether a disk at position p has lost entries or a term since it was at an earlier position.
+// hasLost reports whether a disk at position p has lost entries or a term since it was at an earlier position.
 // A log that was truncated by the leader of a newer term has lost nothing.
-func (p LogPosition) HasLost(earlier LogPosition) bool {
+func (p LogPosition) hasLost(earlier LogPosition) bool {
 	lostEntries := p.Index < earlier.Index && p.Term <= earlier.Term
 	return lostEntries || p.CurrentTerm < earlier.CurrentTerm
 }

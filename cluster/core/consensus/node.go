@@ -391,7 +391,7 @@ func (n *Node) DisableCampaign(disabled bool) { n.transport.campaignDisabled.Sto
 // Raft refuses all commands during a transfer, and a transfer to a silent voter lasts until its timeout. Transfer therefore fails
 // at once unless the voter has responded to a heartbeat or an append within the past second. Right after an election, that can
 // exclude a healthy voter. Another transfer to the same voter in the same term also fails at once, unless that voter has
-// acknowledged the whole log.
+// acknowledged the whole log and no append is in flight.
 func (n *Node) Transfer(ctx context.Context, voter string) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()

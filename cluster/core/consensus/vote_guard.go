@@ -40,7 +40,7 @@ func (g *VoteGuard) Compare(dataDirID string, reported, committed LogPosition) {
 	defer g.mu.Unlock()
 	g.required = Newest(g.required, committed)
 	g.remembered = Newest(Newest(g.remembered, committed), reported)
-	if dataDirID == g.dataDirID && g.baseline.HasLost(reported) {
+	if dataDirID == g.dataDirID && g.baseline.hasLost(reported) {
 		g.rollback = rollbackError(g.baseline, reported)
 	}
 }
@@ -94,7 +94,7 @@ func (g *VoteGuard) checkRollback(now LogPosition) error {
 	// A restored log can be long enough and still end in entries that a later leader has replaced. The term of the last entry is
 	// unknown if the node has only a snapshot.
 	endsInOlderTerm := now.Term != 0 && now.Term < g.remembered.Term
-	hasCaughtUp := g.complete && !now.HasLost(g.remembered) && !endsInOlderTerm
+	hasCaughtUp := g.complete && !now.hasLost(g.remembered) && !endsInOlderTerm
 	if g.rollback != nil && hasCaughtUp {
 		g.rollback = nil
 		g.baseline = now // Peers keep reporting the old position, which must not count as another rollback.
