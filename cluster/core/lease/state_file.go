@@ -12,7 +12,7 @@ import (
 
 // stateVersion is the first byte of the saved state. Fields are encoded by position, so increase it whenever
 // savedState or a type inside it changes.
-const stateVersion = 3
+const stateVersion = 4
 
 // Every change saves the whole state, and thousands of claims arrive in a hundred datagrams. Saving therefore has a budget,
 // which only a burst of changes to a large state exhausts.

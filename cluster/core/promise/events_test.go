@@ -75,7 +75,7 @@ func (x *explorer) save(i int) {
 	v := x.s.voters[i]
 	x.s.savedLease = v.timing.Lease
 	for id, s := range v.sessions {
-		x.s.saved[id] = savedSession{lastRequest: s.lastRequest, expiry: s.expiry}
+		x.s.saved[id] = savedSession{lastRequest: s.lastRequest, expiry: s.expiry, lease: v.ordinaryLease(s.lease)}
 	}
 }
 
@@ -132,16 +132,18 @@ func (x *explorer) resumeVoter(i int) {
 		saved.Sessions[j].LastRequest = x.s.saved[session.LeaseID].lastRequest
 		if x.leases {
 			saved.Sessions[j].Expiry = x.s.saved[session.LeaseID].expiry
+			saved.Sessions[j].Lease = x.s.saved[session.LeaseID].lease
 		}
 	}
 	resumed := ResumeVoter(old.name, now0, saved)
 	x.s.voters[i] = resumed
 	x.stepVoter(i, LogConfigured{saved.LogConfig})
 
-	// One client's long lease must not prolong the sessions of others, or their failover would take as long.
-	ordinary := now0.Add(resumed.timing.PromiseDuration(resumed.timing.Lease))
-	for id, s := range resumed.sessions {
-		if s.expiry.After(max(ordinary, old.sessions[id].expiry)) && x.problem == "" {
+	// Neither another client's long lease nor the voter's slower profile may prolong a session, because that delays a failover.
+	for _, session := range saved.Sessions {
+		id := session.LeaseID
+		ordinary := now0.Add(resumed.timing.PromiseDuration(min(session.Lease, resumed.timing.Lease)))
+		if resumed.sessions[id].expiry.After(max(ordinary, old.sessions[id].expiry)) && x.problem == "" {
 			x.problem = "a restart of the voter prolongs a session by more than an ordinary lease"
 			x.problemAt = int(x.number)
 		}
@@ -170,7 +172,7 @@ func (x *explorer) rivalClaims(i int) {
 		s := x.load()
 		v := s.voters[i]
 		if v.sessions[id] == nil {
-			v.beginSession(now0, RenewRequest{LeaseID: id})
+			v.beginSession(now0, RenewRequest{LeaseID: id, Lease: x.timing.Lease})
 		}
 		session := v.sessions[id]
 		session.lastRequest = 0

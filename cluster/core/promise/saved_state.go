@@ -22,8 +22,10 @@ type VoterState struct {
 type SessionState struct {
 	LeaseID                                      LeaseID
 	Number, LastRequest, ClaimsAcked, LastChange uint64
-	// Expiry is the session's expiry at the time of saving. Renewals for an ordinary lease may have extended it since.
+	// Expiry is the session's expiry at the time of saving. Renewals may have extended it since.
 	Expiry Instant
+	// Lease is the longest lease that those renewals may have granted.
+	Lease  time.Duration
 	Claims []Claim
 	Grants []GrantState
 }
@@ -45,7 +47,9 @@ func (v *Voter) State() VoterState {
 		MaxLease:    v.maxLease,
 	}
 	for _, s := range v.sessions {
-		state.Sessions = append(state.Sessions, s.state())
+		saved := s.state()
+		saved.Lease = v.ordinaryLease(s.lease)
+		state.Sessions = append(state.Sessions, saved)
 	}
 	return state
 }
@@ -72,12 +76,13 @@ func ResumeVoter(name string, now Instant, state VoterState) *Voter {
 	v.grantAfter = state.GrantAfter
 	v.logConfig = state.LogConfig
 	v.voters = state.Voters
-	renewed := now.Add(state.Timing.PromiseDuration(state.Timing.Lease))
 	for _, saved := range state.Sessions {
+		renewed := now.Add(state.Timing.PromiseDuration(saved.Lease))
 		s := &session{
 			id:          saved.LeaseID,
 			number:      saved.Number,
 			expiry:      max(saved.Expiry, renewed),
+			lease:       saved.Lease,
 			lastRequest: saved.LastRequest,
 			claimsAcked: saved.ClaimsAcked,
 			claims:      map[netip.Addr]Claim{},

@@ -90,6 +90,38 @@ func TestResumedVoterHonorsLongLease(t *testing.T) {
 	}
 }
 
+// A voter that has missed the change to a faster profile must not delay a failover by the lease of its own profile.
+func TestLaggingVoterKeepsOnlyTheRequestedLease(t *testing.T) {
+	for restarts := range 3 {
+		r := &crashingVoter{Voter: NewVoter("n1", 1, 1, lan, lan.Lease), now: 1}
+		r.wait(lan.PromiseDuration(lan.Lease))
+		r.claim(7, fast.Lease)
+		for range restarts {
+			r.crash()
+			r.step(Tick{}) // The new process saves its state.
+		}
+		r.wait(lan.PromiseDuration(fast.Lease))
+		if r.Owner(x1) != 0 {
+			t.Errorf("after %d restarts, the grant outlasts the requested lease", restarts)
+		}
+	}
+}
+
+// A client learns of a slower profile after the voter has.
+func TestResumedVoterHonorsLeaseThatHasGrown(t *testing.T) {
+	r := &crashingVoter{Voter: NewVoter("n1", 1, 1, lan, lan.Lease), now: 1}
+	r.wait(lan.PromiseDuration(lan.Lease))
+	r.claim(7, fast.Lease)
+	r.claim(7, lan.Lease)
+	r.wait(lan.Renew)
+	r.claim(7, lan.Lease)
+	r.crash()
+	r.wait(lan.Lease)
+	if r.Owner(x1) != 7 {
+		t.Error("the voter has ended a grant before its expiry")
+	}
+}
+
 // The process may crash as soon as the disk has a shorter maximum lease. Its successor must not grant a longer one,
 // because only the disk survives a reboot.
 func TestResumedVoterGrantsNoMoreThanTheDiskHas(t *testing.T) {

@@ -37,6 +37,7 @@ type state struct {
 type savedSession struct {
 	lastRequest uint64
 	expiry      Instant
+	lease       time.Duration
 }
 
 // message is a message in flight.
@@ -196,6 +197,9 @@ func (c *stateCodec) session(s *state, i int, r LeaseID) {
 	}
 	if c.leases {
 		c.lease(&t.lease)
+		c.lease(&s.saved[r].lease)
+	} else if c.reading {
+		t.lease = c.timing.Lease
 	}
 	claim, claims := t.claims[x1]
 	if c.has(claims) {

@@ -207,7 +207,7 @@ func (v *Voter) beginSession(now Instant, r RenewRequest) {
 		s = &session{
 			id:          r.LeaseID,
 			number:      v.lastSession,
-			expiry:      now.Add(v.timing.PromiseDuration(v.timing.Lease)),
+			expiry:      now.Add(v.timing.PromiseDuration(v.ordinaryLease(r.Lease))),
 			claims:      map[netip.Addr]Claim{},
 			challengers: map[netip.Addr]Claim{},
 		}
@@ -224,9 +224,10 @@ func (v *Voter) renew(now Instant, s *session, r RenewRequest) {
 	// The voter counts from the arrival of the request. The client counts from when it sent it, which was earlier.
 	if expiry := now.Add(v.timing.PromiseDuration(lease)); expiry.After(s.expiry) {
 		s.expiry = expiry
-		// ResumeVoter assumes an ordinary lease, so only a longer one has to be saved.
+		// ResumeVoter repeats the session's ordinary lease, so only the expiry of a longer one has to be saved.
 		v.unsaved = v.unsaved || lease > v.timing.Lease
 	}
+	v.unsaved = v.unsaved || v.ordinaryLease(r.Lease) != v.ordinaryLease(s.lease)
 	s.lease = r.Lease
 	s.lastRequest = r.Number
 	s.clientExpiry = r.Expiry.Add(lease - r.Lease)
@@ -244,6 +245,12 @@ func (v *Voter) renew(now Instant, s *session, r RenewRequest) {
 	if previous := v.sessions[r.Previous]; previous != nil {
 		v.endSession(previous)
 	}
+}
+
+// ordinaryLease limits a requested lease to that of the voter's profile. The request is the shorter one if the voter has
+// missed a change to a faster profile.
+func (v *Voter) ordinaryLease(requested time.Duration) time.Duration {
+	return min(requested, v.timing.Lease)
 }
 
 // tick ends the startup wait and expires sessions. This is where a failover begins.

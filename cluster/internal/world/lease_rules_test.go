@@ -243,3 +243,25 @@ func TestShorterProfileWithADistantWitness(t *testing.T) {
 		})
 	}
 }
+
+// A voter has missed the change to a faster profile, and restarts just as the holder fails. The failover needs that voter, and
+// must take the holder's short lease and not the long one that the voter knows.
+func TestLaggingVoterRestartsDuringFailover(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		leader := w.awaitLeader()
+		witness := w.Host("c")
+		holder := w.Hosts(leader, witness)[0]
+		w.Move("g1", holder)
+		setProfile(w, leader, state.WAN)
+		w.Sleep(placementTime)
+		unblock := w.BlockTCP(witness)
+		setProfile(w, leader, state.Fast)
+		w.Sleep(2 * state.WAN.Lease)
+
+		holder.PowerOff()
+		witness.Kill()
+		unblock()
+		witness.Start()
+		w.Within(state.WAN.Lease/3, "the standby serves", func() bool { return leader.Holds("g1") })
+	})
+}
