@@ -74,8 +74,8 @@ func (x *explorer) save(i int) {
 	}
 	v := x.s.voters[i]
 	x.s.savedLease = v.timing.Lease
-	for id, s := range v.sessions {
-		x.s.saved[id] = savedSession{lastRequest: s.lastRequest, expiry: s.expiry, lease: v.ordinaryLease(s.lease)}
+	for _, s := range v.State().Sessions {
+		x.s.saved[s.LeaseID] = savedSession{lastRequest: s.LastRequest, expiry: s.Expiry, lease: s.Lease}
 	}
 }
 

@@ -98,6 +98,8 @@ var omissions = []omission{
 		"max(saved.Expiry, renewed)", "max(saved.Expiry, min(renewed, now))", saving, splitBrain},
 	{"a resumed voter assumes only each session's own lease", "saved_state.go",
 		"PromiseDuration(saved.Lease)", "PromiseDuration(state.Timing.Lease)", saving, regexp.MustCompile("prolongs")},
+	{"a resumed voter assumes only ordinary renewals", "saved_state.go",
+		"saved.Lease = v.ordinaryLease(s.lease)", "saved.Lease = s.lease", saving, regexp.MustCompile("prolongs")},
 	{"a retained address is revoked when its grants expire", "client.go",
 		"!a.removing && keepBeyond.Before(expiry)", "!a.removing && (a.want.Retain || keepBeyond.Before(expiry))",
 		"RetainDoesNotProlongAGrant", failed},

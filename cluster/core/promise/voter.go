@@ -203,11 +203,13 @@ func (v *Voter) beginSession(now Instant, r RenewRequest) {
 		s = nil
 	}
 	if s == nil {
+		lease := v.ordinaryLease(r.Lease)
 		v.lastSession++
 		s = &session{
 			id:          r.LeaseID,
 			number:      v.lastSession,
-			expiry:      now.Add(v.timing.PromiseDuration(v.ordinaryLease(r.Lease))),
+			expiry:      now.Add(v.timing.PromiseDuration(lease)),
+			lease:       lease,
 			claims:      map[netip.Addr]Claim{},
 			challengers: map[netip.Addr]Claim{},
 		}
