@@ -404,7 +404,7 @@ func (m *Manager) deliver(messages []promise.Message) {
 		switch message := message.(type) {
 		case promise.RenewMessage:
 			if m.admit(message) {
-				requests = append(requests, m.limitLease(message.Request))
+				requests = append(requests, m.limitLease(message.Node, message.Request))
 			}
 		case promise.RenewResponse:
 			responses = append(responses, message)
@@ -717,13 +717,13 @@ func (m *Manager) admit(message promise.RenewMessage) bool {
 	return true
 }
 
-// limitLease shortens a request to the longest lease that the log permits. The leader and rebooted voters wait only
-// that long, and a node whose disk was rolled back may request the lease of a profile from long ago.
-func (m *Manager) limitLease(request promise.RenewRequest) promise.RenewRequest {
+// limitLease shortens a request to the longest lease that the log permits its node. The leader and rebooted voters may
+// wait only that long, and a node whose disk was rolled back may request the lease of a profile from long ago.
+func (m *Manager) limitLease(node string, request promise.RenewRequest) promise.RenewRequest {
 	if !m.caughtUp || request.Lease <= m.options.Replica.View().Profile.Lease {
 		return request
 	}
-	if excess := request.Lease - m.options.Replica.View().MaxLeaseInUse(); excess > 0 {
+	if excess := request.Lease - m.options.Replica.View().MaxLeaseOf(node); excess > 0 {
 		request.Lease -= excess
 		request.Expiry = request.Expiry.Add(-excess)
 	}

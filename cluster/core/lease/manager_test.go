@@ -488,6 +488,21 @@ func TestRestartHoldOfAStandbyDoesNotDelayFailover(t *testing.T) {
 	c.expect("one lease after the holder has failed", failover, "b: 1 2")
 }
 
+// A node can request more than the profile's lease, for example until it has replayed its log. The restart-hold of another
+// node must not make the voters grant that much.
+func TestRestartHoldPermitsNoLongerLeaseToOthers(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.node("c").extendLease(10 * lease)
+	c.run(lease)
+	a := c.node("a")
+	long := a.timing
+	long.Lease = 5 * lease
+	a.step(func() { a.stepClient(promise.TimingChanged{Timing: long}) })
+	c.expectThroughout("while a requests the long lease", lease, "a: 1 2")
+	a.stopped = true
+	c.expect("one ordinary lease after a has failed", failover, "b: 1 2")
+}
+
 func TestRestartedVotersHonorAnExtendedLease(t *testing.T) {
 	c := newServingCluster(t, "a", "b", "c")
 	c.node("a").extendLease(10 * time.Second)

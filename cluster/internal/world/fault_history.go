@@ -371,7 +371,7 @@ func (h *Host) hasInitialLease(status memberStatus) bool {
 	permitsLongerLease := func(other *Host) bool {
 		voter := other.memberStatus()
 		isOtherVoter := other != h && voter.member != nil && view.Votes(other.Name)
-		return isOtherVoter && (!voter.caughtUp || voter.view.MaxLeaseInUse() > view.Profile.Lease)
+		return isOtherVoter && (!voter.caughtUp || voter.view.MaxLeaseOf(h.Name) > view.Profile.Lease)
 	}
 	return status.leaseLeft > view.Profile.Lease || slices.ContainsFunc(h.world.hosts, permitsLongerLease)
 }
