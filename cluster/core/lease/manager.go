@@ -204,9 +204,7 @@ func NewManager(o Options) *Manager {
 	m.losses = newLossTracker(o, now, found)
 
 	id := promise.LeaseID(rand.Uint64() | 1) // never 0, which means "none"
-	// The current profile is unknown until the log has been replayed. The default lease is safe, because the leader waits
-	// at least that long between two changes of the voters.
-	timing := timingOf(state.LAN)
+	timing := initialTiming(o.Disk.MaxLease())
 	if o.Adopted != nil {
 		id = o.Adopted.Client.LeaseID
 		m.client = promise.ResumeClient(timing, o.Adopted.Client)
@@ -217,6 +215,17 @@ func NewManager(o Options) *Manager {
 	m.stateFile.leaseID = id
 	m.nodeOf[id] = o.Self.Node
 	return m
+}
+
+// initialTiming returns the client's timing until the log has been replayed and the current profile is known. The default
+// lease is safe, because the leader waits at least that long between two changes of the voters. It would delay a failover
+// under a faster profile, so it is limited to the longest lease that the disk records, which is 0 on a new node.
+func initialTiming(storedLease time.Duration) promise.Timing {
+	timing := timingOf(state.LAN)
+	if storedLease != 0 {
+		timing.Lease = min(timing.Lease, storedLease)
+	}
+	return timing
 }
 
 func timingOf(profile state.Profile) promise.Timing {

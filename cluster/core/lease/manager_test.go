@@ -457,6 +457,23 @@ func TestLeaseIsShortUntilTheLogIsReplayed(t *testing.T) {
 	}
 }
 
+// Voters that are replaying their logs shorten no request, so a restarted node must not request more than it did before.
+func TestLeaseStaysFastUntilTheLogIsReplayed(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.commit(state.Command{SetProfile: new(state.Fast)})
+	c.run(2 * lease)
+	c.replica.isReplaying = true
+	for _, n := range c.nodes {
+		n.writers.Wait()
+		n.restart()
+	}
+	c.expect("after the restart", lease, "a: 1 2")
+	c.expectThroughout("during the replay", 2*lease, "a: 1 2")
+	if left := c.node("a").LongestGrant(); left > state.Fast.Lease {
+		t.Errorf("during the replay, a has a lease of %v", left)
+	}
+}
+
 // Restart-hold.
 
 func TestExtendedLease(t *testing.T) {

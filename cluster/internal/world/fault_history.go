@@ -31,7 +31,7 @@ type faultHistory struct {
 	degradedAt   time.Time
 	heavyLossAt  time.Time
 	pausedAt     time.Time // by the committed state
-	// A daemon requests the default lease until it has replayed its log. initialLeaseAt is when such a lease was last seen to
+	// A daemon may request the default lease until it has replayed its log. initialLeaseAt is when such a lease was last seen to
 	// outlast that of the current profile.
 	initialLeaseAt time.Time
 
