@@ -218,8 +218,8 @@ func NewManager(o Options) *Manager {
 }
 
 // initialTiming returns the client's timing until the log has been replayed and the current profile is known. The default
-// lease is safe, because the leader waits at least that long between two changes of the voters. It would delay a failover
-// under a faster profile, so it is limited to the longest lease that the disk records, which is 0 on a new node.
+// lease is safe, because the leader waits at least that long between two changes of the voters. storedLease is the longest
+// lease that the disk records, or 0 on a new node. A shorter storedLease takes precedence, so that failovers stay fast.
 func initialTiming(storedLease time.Duration) promise.Timing {
 	timing := timingOf(state.LAN)
 	if storedLease != 0 {
@@ -726,7 +726,7 @@ func (m *Manager) admit(message promise.RenewMessage) bool {
 	return true
 }
 
-// limitLease shortens a request to the longest lease that the log permits its node. The leader and rebooted voters may
+// limitLease caps the requested lease at the maximum that the log records for node. The leader and rebooted voters may
 // wait only that long, and a node whose disk was rolled back may request the lease of a profile from long ago.
 func (m *Manager) limitLease(node string, request promise.RenewRequest) promise.RenewRequest {
 	if !m.caughtUp || request.Lease <= m.options.Replica.View().Profile.Lease {

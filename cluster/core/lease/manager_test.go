@@ -457,7 +457,7 @@ func TestLeaseIsShortUntilTheLogIsReplayed(t *testing.T) {
 	}
 }
 
-// Voters that are replaying their logs shorten no request, so a restarted node must not request more than it did before.
+// While the voters replay their logs, they do not cap leases. A restarted node must therefore request a short lease by itself.
 func TestLeaseStaysFastUntilTheLogIsReplayed(t *testing.T) {
 	c := newServingCluster(t, "a", "b", "c")
 	c.commit(state.Command{SetProfile: new(state.Fast)})

@@ -90,7 +90,7 @@ func TestResumedVoterHonorsLongLease(t *testing.T) {
 	}
 }
 
-// A voter that has missed the change to a faster profile must not delay a failover by the lease of its own profile.
+// A voter that has missed the change to a faster profile must still end a grant after the client's short lease.
 func TestLaggingVoterKeepsOnlyTheRequestedLease(t *testing.T) {
 	for restarts := range 3 {
 		r := &crashingVoter{Voter: NewVoter("n1", 1, 1, lan, lan.Lease), now: 1}

@@ -75,7 +75,7 @@ type session struct {
 	id           LeaseID
 	number       uint64
 	expiry       Instant       // until when its grants stand
-	lease        time.Duration // as in the latest request
+	lease        time.Duration // as in the latest renewal; at most the profile's lease before this process has had one
 	lastRequest  uint64        // the number of the latest request
 	clientExpiry Instant       // the expiry to echo, on the client's clock
 	claims       map[netip.Addr]Claim
@@ -226,7 +226,7 @@ func (v *Voter) renew(now Instant, s *session, r RenewRequest) {
 	// The voter counts from the arrival of the request. The client counts from when it sent it, which was earlier.
 	if expiry := now.Add(v.timing.PromiseDuration(lease)); expiry.After(s.expiry) {
 		s.expiry = expiry
-		// ResumeVoter repeats the session's ordinary lease, so only the expiry of a longer one has to be saved.
+		// ResumeVoter extends each session by at most the profile's lease, so a longer renewal has to be saved.
 		v.unsaved = v.unsaved || lease > v.timing.Lease
 	}
 	v.unsaved = v.unsaved || v.ordinaryLease(r.Lease) != v.ordinaryLease(s.lease)

@@ -245,7 +245,7 @@ func TestShorterProfileWithADistantWitness(t *testing.T) {
 }
 
 // A voter has missed the change to a faster profile, and restarts just as the holder fails. The failover needs that voter, and
-// must take the holder's short lease and not the long one that the voter knows.
+// must not wait for the long lease of the old profile.
 func TestLaggingVoterRestartsDuringFailover(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
 		leader := w.awaitLeader()
