@@ -425,14 +425,22 @@ func TestVotersWithFailedDisksKeepGranting(t *testing.T) {
 // A node whose disk was rolled back may request the lease of an old profile. The leader and rebooted voters would not wait
 // for so long, and neither should a successor.
 func TestVotersGrantNoLongerLeaseThanTheLogPermits(t *testing.T) {
-	c := newServingCluster(t, "a", "b", "c")
-	a := c.node("a")
-	long := a.timing
-	long.Lease = 10 * lease
-	a.step(func() { a.stepClient(promise.TimingChanged{Timing: long}) })
-	c.expectThroughout("while a requests the long lease", 2*lease, "a: 1 2")
-	a.stopped = true
-	c.expect("one ordinary lease after a has failed", failover, "b: 1 2")
+	for name, otherHasHold := range map[string]bool{"without a restart-hold": false, "during another node's restart-hold": true} {
+		t.Run(name, func(t *testing.T) {
+			c := newServingCluster(t, "a", "b", "c")
+			if otherHasHold {
+				c.node("c").extendLease(20 * lease)
+				c.run(lease)
+			}
+			a := c.node("a")
+			long := a.timing
+			long.Lease = 10 * lease
+			a.step(func() { a.stepClient(promise.TimingChanged{Timing: long}) })
+			c.expectThroughout("while a requests the long lease", 2*lease, "a: 1 2")
+			a.stopped = true
+			c.expect("one ordinary lease after a has failed", failover, "b: 1 2")
+		})
+	}
 }
 
 // A node that is still replaying its log may see an outdated profile. If it requested that profile's longer lease, the lease
@@ -503,21 +511,6 @@ func TestRestartHoldOfAStandbyDoesNotDelayFailover(t *testing.T) {
 	c.run(lease)
 	c.node("a").partitioned = true
 	c.expect("one lease after the holder has failed", failover, "b: 1 2")
-}
-
-// A node can request more than the profile's lease, for example until it has replayed its log. The restart-hold of another
-// node must not make the voters grant that much.
-func TestRestartHoldPermitsNoLongerLeaseToOthers(t *testing.T) {
-	c := newServingCluster(t, "a", "b", "c")
-	c.node("c").extendLease(10 * lease)
-	c.run(lease)
-	a := c.node("a")
-	long := a.timing
-	long.Lease = 5 * lease
-	a.step(func() { a.stepClient(promise.TimingChanged{Timing: long}) })
-	c.expectThroughout("while a requests the long lease", lease, "a: 1 2")
-	a.stopped = true
-	c.expect("one ordinary lease after a has failed", failover, "b: 1 2")
 }
 
 func TestRestartedVotersHonorAnExtendedLease(t *testing.T) {

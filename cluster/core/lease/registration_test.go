@@ -24,6 +24,7 @@ func (l *registeredLease) LongestGrant() time.Duration { return l.granted }
 func TestDueCommand(t *testing.T) {
 	running := clustertest.ClusterOf(t, "a", "b")
 	extended := clustertest.Grow(t, running, state.Command{ExtendLease: &state.ExtendLease{Node: "a", Lease: time.Minute}})
+	otherExtended := clustertest.Grow(t, running, state.Command{ExtendLease: &state.ExtendLease{Node: "b", Lease: time.Minute}})
 	stopped := clustertest.Grow(t, running, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("a")}}})
 	leaving := clustertest.Grow(t, stopped, state.Command{Leave: &state.Leave{Node: "a"}})
 	left := *leaving
@@ -53,6 +54,7 @@ func TestDueCommand(t *testing.T) {
 		{"restart-hold in use", extended, registeredLease{extended: true}, nothing, ""},
 		{"restart-hold over", extended, registeredLease{}, nothing, "extend lease"},
 		{"restart-hold erased", running, registeredLease{granted: 10 * time.Second}, nothing, "extend lease"},
+		{"restart-hold erased during another node's", otherExtended, registeredLease{granted: 10 * time.Second}, nothing, "extend lease"},
 	} {
 		r := &Registration{
 			Self:  state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"},
