@@ -105,6 +105,10 @@ var keepalivedCases = []struct {
 	{"weights of processes and files in a sync group",
 		trackable + withInstance(trackAll) + "vrrp_sync_group G {\ngroup {\nVI_1\n}\n}\n",
 		[]string{"checks: [f, p, process]"}},
+	{"a process that an owner and its sync group both track",
+		"vrrp_track_process p {\nprocess p\n}\n" + withInstance("priority 255\ntrack_process {\np weight 5 reverse\n}") +
+			"vrrp_sync_group G {\ngroup {\nVI_1\n}\ntrack_process {\np\n}\n}\n",
+		[]string{"reverse: true", "!nothing happens if p fails"}},
 	{"unknown notify user", withInstance("notify_master /etc/vipd/scripts/n nosuchuser"),
 		[]string{"!notify:", "n nosuchuser: unsupported: keepalived treats nosuchuser as a user name and runs no script"}},
 	{"known notify user", withInstance("notify_master /etc/vipd/scripts/n root"),

@@ -18,6 +18,8 @@ type use struct {
 
 func (u *use) name() string { return u.words[0] }
 
+func (u *use) tracksSameAs(other *use) bool { return u.kind == other.kind && u.name() == other.name() }
+
 // addTracking adds the track_* blocks, which instances and sync groups share.
 func addTracking(t table) {
 	for _, kind := range []string{"script", "process", "file", "interface"} {
@@ -30,7 +32,7 @@ func addTracking(t table) {
 
 // track reads "NAME [weight N [reverse|noreverse]]".
 func (r *reader) track(u *use) {
-	if slices.ContainsFunc(r.tracker.tracked, func(o *use) bool { return o.kind == u.kind && o.name() == u.name() }) {
+	if slices.ContainsFunc(r.tracker.tracked, u.tracksSameAs) {
 		u.setVerdict(NotNeeded, "already tracked above; keepalived uses the first entry")
 		return
 	}
@@ -86,9 +88,12 @@ func (r *reader) trackForInstance(in *instance) {
 			continue
 		}
 		weightApplies := !isOwner && (!inUnweightedGroup || u.kind == "process")
+		isTrackedByGroup := in.sync != nil && slices.ContainsFunc(in.sync.tracked, u.tracksSameAs)
 		switch {
 		case t.Weight == 0 || weightApplies:
 			// The check is used as it is.
+		case u.kind == "process" && isTrackedByGroup:
+			// The sync group replaces the weight, but keepalived still takes reverse from this line.
 		case u.kind == "interface" && !isOwner:
 			u.addNote("keepalived applies this weight in a sync group, although its log says otherwise")
 		case u.kind == "file" && t.Weight == 1:
@@ -116,7 +121,7 @@ func (r *reader) trackForSyncGroup(in *instance) {
 			t.Weight = 0
 		}
 		u.setVerdict(Translated, "for each of its groups")
-		i := slices.IndexFunc(in.uses, func(o tracked) bool { return o.kind == u.kind && o.name() == u.name() })
+		i := slices.IndexFunc(in.uses, func(o tracked) bool { return o.tracksSameAs(u) })
 		switch {
 		case i < 0:
 			in.uses = append(in.uses, t)
