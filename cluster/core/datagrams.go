@@ -59,4 +59,10 @@ func (n network) SendReport(report promise.ReportMessage) {
 	}
 }
 
+func (n network) SendReportTo(nodes []string, report promise.ReportMessage) {
+	if !n.core.silenced.Load() {
+		n.core.Peers.SendTo(nodes, report)
+	}
+}
+
 func (n network) Silence(silenced bool) { n.core.silenced.Store(silenced) }

@@ -135,6 +135,8 @@ type Disk interface {
 type Network interface {
 	// SendReport sends a health report to all other members.
 	SendReport(promise.ReportMessage)
+	// SendReportTo sends a health report to the named members.
+	SendReportTo(nodes []string, report promise.ReportMessage)
 	// Silence drops this node's outgoing renewals and reports, or stops doing so. To its peers, a silent node looks like one
 	// that has failed, except that it still votes and grants leases.
 	Silence(bool)

@@ -12,12 +12,14 @@ import (
 // broadcasts records the reports that a node sends.
 type broadcasts []promise.ReportMessage
 
-func (b *broadcasts) SendReport(m promise.ReportMessage) { *b = append(*b, m) }
+func (b *broadcasts) SendReport(m promise.ReportMessage)         { *b = append(*b, m) }
+func (*broadcasts) SendReportTo([]string, promise.ReportMessage) {}
 
 // reportCounter counts the reports of a Reporter that runs in another goroutine.
 type reportCounter struct{ atomic.Int32 }
 
-func (c *reportCounter) SendReport(promise.ReportMessage) { c.Add(1) }
+func (c *reportCounter) SendReport(promise.ReportMessage)             { c.Add(1) }
+func (c *reportCounter) SendReportTo([]string, promise.ReportMessage) { c.Add(1) }
 
 // fakeHost has fixed interfaces, or fails to list them.
 type fakeHost struct {

@@ -124,7 +124,7 @@ func TestUnchangedReportIsNotSent(t *testing.T) {
 	})
 }
 
-// A peer that starts just after a report was sent cannot probe this node until the next report arrives. The wait must
+// A new peer whose first report from this node is lost cannot probe this node until the next report arrives. The wait must
 // not exceed a tick, even if the last report was sent between two ticks because of a change.
 func TestChangeDoesNotPostponeTheNextReport(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a")

@@ -20,9 +20,10 @@ import (
 	"vipd/vip"
 )
 
-// Sender sends a report to all other members. The datagram may get lost.
+// Sender sends a report to all other members, or to some of them. The datagram may get lost.
 type Sender interface {
 	SendReport(promise.ReportMessage)
+	SendReportTo(nodes []string, report promise.ReportMessage)
 }
 
 // Host lists the network interfaces by name, like [vip.Host].
@@ -50,8 +51,8 @@ type ReporterOptions struct {
 	Triggers []*loop.Topic
 }
 
-// Reporter publishes this node's report. There is one rule at every cluster size: the report goes to every member as
-// soon as it changes, and again on every tick in case it was lost.
+// Reporter publishes this node's report. There is one rule at every cluster size: a member gets the report as soon as
+// the report changes or the member starts, and again on every tick in case it was lost.
 type Reporter struct {
 	opts     ReporterOptions
 	wake     chan struct{}
@@ -59,7 +60,7 @@ type Reporter struct {
 	stopping atomic.Bool
 
 	// The following are used only by Run.
-	view       *state.State // from which the last report was composed
+	basis      Cluster // from which the last report was composed
 	last       promise.ReportMessage
 	repeatAt   time.Time // the next tick
 	flaps      placement.Flaps
@@ -70,7 +71,7 @@ type Reporter struct {
 
 // NewReporter returns a Reporter that sends nothing until Run is called.
 func NewReporter(opts ReporterOptions) *Reporter {
-	causes := append([]*loop.Topic{&opts.Store.ProbesChanged}, opts.Triggers...)
+	causes := append([]*loop.Topic{&opts.Store.ProbesChanged, &opts.Store.PeerStarted}, opts.Triggers...)
 	outdated := loop.Subscribe(causes...) // subscribed first, so that it is signaled by the time wake is
 	wake := loop.Subscribe(append(causes, opts.Replica.Commits().Later())...)
 	return &Reporter{opts: opts, wake: wake, outdated: outdated, blackholes: blackholes{}, probeGaps: probeGaps{}}
@@ -94,22 +95,36 @@ func (r *Reporter) Run(ctx context.Context) error {
 		if loop.Woken(r.outdated) || r.isOutdatedBy(r.opts.Replica.View()) || r.isRepetitionDue() {
 			began := time.Now()
 			r.report()
-			loop.Sleep(ctx, min(restFactor*time.Since(began), r.view.Profile.Renew))
+			loop.Sleep(ctx, min(restFactor*time.Since(began), r.basis.State.Profile.Renew))
 		}
 		return time.Until(r.repeatAt)
 	})
 	return nil
 }
 
+// newPeers returns the peers that may have missed the last report: those that have restarted since, and those that have only
+// just appeared in the state. A new process can acquire a group long before the next tick, and needs its peers' MAC
+// addresses to tell their conflict probes from those of other hosts.
+func (r *Reporter) newPeers(cluster Cluster) (peers []string) {
+	for node := range cluster.State.Nodes {
+		wasMember := r.basis.State != nil && r.basis.State.Nodes[node] != nil
+		hasRestarted := cluster.Report(node).Incarnation != r.basis.Report(node).Incarnation
+		if node != cluster.Self && (!wasMember || hasRestarted) {
+			peers = append(peers, node)
+		}
+	}
+	return peers
+}
+
 // isOutdatedBy reports whether a new state affects the report, or the leader waits to learn that this node has it.
 func (r *Reporter) isOutdatedBy(view *state.State) bool {
 	switch me := view.Nodes[r.opts.Self.Node]; {
-	case view == r.view:
+	case view == r.basis.State:
 		return false
-	case r.view == nil || me == nil || me.Leaving:
+	case r.basis.State == nil || me == nil || me.Leaving:
 		return true
 	}
-	return !view.SharesPlacementInputs(r.view) || view.Voters.Index != r.view.Voters.Index
+	return !view.SharesPlacementInputs(r.basis.State) || view.Voters.Index != r.basis.State.Voters.Index
 }
 
 func (r *Reporter) isRepetitionDue() bool { return !time.Now().Before(r.repeatAt) }
@@ -118,7 +133,8 @@ func (r *Reporter) isRepetitionDue() bool { return !time.Now().Before(r.repeatAt
 func (r *Reporter) report() {
 	self := r.opts.Self
 	cluster := r.opts.Store.Cluster()
-	r.view = cluster.State
+	newPeers := r.newPeers(cluster)
+	r.basis = cluster
 	report := r.compose(cluster)
 
 	changed := false
@@ -132,8 +148,11 @@ func (r *Reporter) report() {
 	if isDue {
 		r.repeatAt = time.Now().Add(loop.UntilTick())
 	}
-	if changed || isDue {
+	switch {
+	case changed || isDue:
 		r.opts.Peers.SendReport(r.last)
+	case len(newPeers) > 0:
+		r.opts.Peers.SendReportTo(newPeers, r.last)
 	}
 }
 

@@ -17,6 +17,7 @@ type Store struct {
 	Changed       loop.Topic // some node's report has changed
 	HealthChanged loop.Topic // the result of Cluster.OwnHealth may have changed
 	ProbesChanged loop.Topic // a peer's failed probes have changed, and they may concern this node's groups
+	PeerStarted   loop.Topic // a peer's report is its first, or comes from another process than the previous one
 
 	self      string
 	clock     platform.Clock
@@ -113,6 +114,9 @@ func (s *Store) put(node string, seq uint64, report Report) bool {
 		}
 	}
 	s.Changed.Notify()
+	if node != s.self && restarted {
+		s.PeerStarted.Notify()
+	}
 	if node != s.self && !maps.Equal(report.FailedProbes, previous.FailedProbes) {
 		s.ProbesChanged.Notify()
 	}

@@ -6,6 +6,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
 )
 
 // addGroup adds a group to the setup, and returns the specification with it. The caller applies that.
@@ -131,5 +132,23 @@ func TestGroupReturnsDuringProbe(t *testing.T) {
 			w.inBackground(func() { try(w.Host("b"), api.MoveRequest{Group: "g2", Node: node}) })
 		}
 		w.awaitHolder("g2", w.Host("a"), probeTime+handoverTime)
+	})
+}
+
+// A daemon can acquire an address just after its start, while another member is still probing for it. The daemon therefore
+// learns its peers' MAC addresses at once, without waiting for their periodic reports.
+func TestRestartedMemberRecognizesItsPeers(t *testing.T) {
+	withSeeds(t, 3, func(w *World, _, _ *Host, others []*Host) {
+		restarted := others[0]
+		w.Sleep(loop.UntilTick() + loop.Tick/10)
+		restarted.Kill()
+		restarted.Start()
+		w.Sleep(handoverTime)
+		cluster := restarted.Node().RunningMember().Control.Health.Cluster()
+		for _, peer := range w.Hosts(restarted) {
+			if cluster.HostOf(peer.mac()) != peer.Name {
+				w.Fail("%s would take a probe from %s for a conflict", restarted.Name, peer.Name)
+			}
+		}
 	})
 }
