@@ -51,8 +51,8 @@ type ReporterOptions struct {
 	Triggers []*loop.Topic
 }
 
-// Reporter publishes this node's report. There is one rule at every cluster size: a member gets the report as soon as
-// the report changes or the member starts, and again on every tick in case it was lost.
+// Reporter publishes this node's report. At every cluster size, it sends each change to all members at once, and repeats
+// the report every second in case a datagram was lost. A member that has just started also gets the report at once.
 type Reporter struct {
 	opts     ReporterOptions
 	wake     chan struct{}

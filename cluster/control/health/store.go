@@ -17,7 +17,7 @@ type Store struct {
 	Changed       loop.Topic // some node's report has changed
 	HealthChanged loop.Topic // the result of Cluster.OwnHealth may have changed
 	ProbesChanged loop.Topic // a peer's failed probes have changed, and they may concern this node's groups
-	PeerStarted   loop.Topic // a peer's report is its first, or comes from another process than the previous one
+	PeerStarted   loop.Topic // a peer has reported for the first time, or with a different incarnation
 
 	self      string
 	clock     platform.Clock

@@ -57,8 +57,8 @@ func (r *Registration) Due(view *state.State) *state.Command {
 		return &state.Command{ConfirmProfile: &state.ConfirmProfile{Node: me.Name, ProfileIndex: view.ProfileIndex}}
 	}
 
-	// The log must cover every grant. The end of one restart-hold may have been committed just after the start of the
-	// next, and the lease that this process requested before it replayed its log may be longer than the profile's.
+	// If this node's lease is longer than the log says, the log has to be corrected. That happens if the end of one
+	// restart-hold was committed after the start of the next, or if initialTiming chose a longer lease than the profile has.
 	if granted := r.Lease.LongestGrant(); granted > view.MaxLeaseOf(me.Name) {
 		roundedUp := min(granted.Truncate(time.Second)+time.Second, state.MaxLease)
 		return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name, Lease: roundedUp}}

@@ -653,7 +653,7 @@ func (c *Client) updateHeld(now Instant) []ClientAction {
 // by an eighth of that time plus 2 ms, and rounding adds up to 4 ms or about 5 %; see fence.Timeout. A fifth plus 5 ms
 // exceeds that sum for any time left with which an address is acquired, unless one of the limits below applies.
 func (c *Client) headStartFor(left time.Duration) time.Duration {
-	// The fence is rearmed while a grant outlasts the profile's lease, so the head start does not grow with such a grant.
+	// An unusually long grant gets no larger head start, because lease.Manager keeps refreshing the fence's timeout for it.
 	// docs/design.md lists the cases in which the fence can still close first.
 	left = min(left, c.timing.Lease) // for a grant under an earlier, slower profile
 	limit := c.timing.Renew * 3 / 2  // for the long lease of a restart-hold

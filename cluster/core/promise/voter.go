@@ -226,7 +226,7 @@ func (v *Voter) renew(now Instant, s *session, r RenewRequest) {
 	// The voter counts from the arrival of the request. The client counts from when it sent it, which was earlier.
 	if expiry := now.Add(v.timing.PromiseDuration(lease)); expiry.After(s.expiry) {
 		s.expiry = expiry
-		// ResumeVoter extends each session by at most the profile's lease, so a longer renewal has to be saved.
+		// A restarted voter assumes that no unsaved renewal exceeded the profile's lease, so a longer one must be saved.
 		v.unsaved = v.unsaved || lease > v.timing.Lease
 	}
 	v.unsaved = v.unsaved || v.ordinaryLease(r.Lease) != v.ordinaryLease(s.lease)
