@@ -376,6 +376,20 @@ func TestRollbackPastTwoVoterChanges(t *testing.T) {
 	})
 }
 
+// backupAsOnlyVoter returns a backup from a time when the leader was the only voter. Afterwards all hosts vote again.
+func backupAsOnlyVoter(w *World, leader *Host) Snapshot {
+	setRoles := func(role string) {
+		for _, h := range w.Hosts(leader) {
+			mustCall(leader, api.RoleRequest{Node: h.Name, Role: role})
+		}
+		w.Sleep(5 * time.Second)
+	}
+	setRoles("learner")
+	backup := leader.Snapshot()
+	setRoles("voter")
+	return backup
+}
+
 // The leader is rolled back to a time when it was the only voter, so it needs no other vote to be elected. It must neither
 // serve beside the holder nor replace the newer log of the others.
 func TestRollbackToBeingTheOnlyVoter(t *testing.T) {
@@ -385,15 +399,7 @@ func TestRollbackToBeingTheOnlyVoter(t *testing.T) {
 			leader := w.awaitLeader()
 			others := w.Hosts(leader)
 			w.Move("g1", leader)
-			setRoles := func(role string) {
-				for _, h := range others {
-					mustCall(leader, api.RoleRequest{Node: h.Name, Role: role})
-				}
-				w.Sleep(5 * time.Second)
-			}
-			setRoles("learner")
-			backup := leader.Snapshot()
-			setRoles("voter")
+			backup := backupAsOnlyVoter(w, leader)
 			w.Move("g1", others[0])
 			mustCall(leader, api.DrainRequest{Node: others[1].Name, On: true})
 
@@ -420,6 +426,49 @@ func TestRollbackToBeingTheOnlyVoter(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node that takes itself for the only voter cannot tell whose responses it needs after a rollback. So it must not elect
+// a peer either, because that peer may lack what the node has committed with a third voter.
+func TestFormerOnlyVoterElectsNoLaggingPeer(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, upToDate, lagging := roles(w)
+		backup := backupAsOnlyVoter(w, leader)
+		reconnectLagging := w.Isolate(lagging)
+		mustCall(leader, api.PauseRequest{On: true})
+
+		leader.PowerOff()
+		upToDate.PowerOff()
+		reconnectLagging()
+		leader.RollBack(backup)
+		w.Sleep(20 * time.Second)
+		if elected := w.Leader(); elected != nil {
+			w.Fail("%s was elected without an acknowledged command", elected.Name)
+		}
+	})
+}
+
+// One of two voters is rolled back in a partition to a time when it was the only voter, and leads alone. It learns of the
+// rollback only at its next start. The remedy that its status names must still restore the service.
+func TestRecoverAfterFormerOnlyVoterLedAlone(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		rolledBack := w.Leader()
+		backup := backupAsOnlyVoter(w, rolledBack)
+		for range 3 { // The peer's term has to stay ahead of the one in which the node leads alone.
+			crashAndRestart(w.Hosts()...)
+			w.Settle()
+		}
+
+		repair := w.Isolate(rolledBack)
+		rolledBack.RollBack(backup)
+		w.Within(settleTimeout, rolledBack.Name+" serves alone", func() bool { return rolledBack.Holds("g1") })
+		w.Sleep(time.Second)
+		rolledBack.PowerOff()
+		repair()
+		newOperator(w, false).finish()
+		w.Settle()
+		w.SameState()
+	})
 }
 
 // rollBackPastTwoVoterChanges leaves five hosts partitioned, and both sides with a majority of the voters that they know.
