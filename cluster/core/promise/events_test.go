@@ -256,6 +256,7 @@ func (x *explorer) restartClient(i int) {
 			if t := v.sessions[alive]; t != nil {
 				delete(v.sessions, alive)
 				t.id = dead
+				t.saved = nil // The cached state has the old ID.
 				v.sessions[dead] = t
 			}
 		}
