@@ -128,8 +128,8 @@ func (n *Node) Start() error {
 // checkUnopposedVote returns an error if this node is the only voter that it knows of, and must not elect itself. Such an
 // election sends no request, so the transport cannot prevent it.
 //
-// The error also denies the vote to every other candidate. Such a node cannot tell whose responses it needs, so a candidate
-// may lack entries that the node has committed with a voter that is down.
+// The error also denies the vote to every other candidate. The node does not know which voters must respond to its query
+// at startup, so a candidate may lack entries that the node has committed with a voter that is down.
 func (n *Node) checkUnopposedVote(term uint64) error {
 	if n.raft() == nil {
 		return errMayNotCampaign

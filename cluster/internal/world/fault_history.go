@@ -326,7 +326,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	}
 
 	history.longestLog = consensus.Newest(history.longestLog, status.logEnd)
-	// A node that wrongly takes itself for the only voter registers in a log of its own, so it has not rejoined the cluster.
+	// If a node wrongly takes itself for the only voter, its log forks from the cluster's, so registering there is no rejoin.
 	leadsOwnLog := status.isOnlyVoter && isBehind && !slices.Equal(h.world.history.view.Voters.Names, []string{h.Name})
 	if h.lostData && isUp && status.registered && status.mayGrant && !leadsOwnLog {
 		h.lostData = false

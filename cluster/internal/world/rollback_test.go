@@ -428,8 +428,8 @@ func TestRollbackToBeingTheOnlyVoter(t *testing.T) {
 	}
 }
 
-// A node that takes itself for the only voter cannot tell whose responses it needs after a rollback. So it must not elect
-// a peer either, because that peer may lack what the node has committed with a third voter.
+// After a rollback, a node that takes itself for the only voter does not know which voters must respond to its query at
+// startup. So it must not elect a peer either, because that peer may lack what the node has committed with a third voter.
 func TestFormerOnlyVoterElectsNoLaggingPeer(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, upToDate, lagging := roles(w)
