@@ -119,7 +119,7 @@ func NextChange(members []Member, limit int) Change {
 			voters++
 		}
 	}
-	wanted := Wanted(eligible, effectiveLimit(members, limit))
+	wanted := wantedAmong(members, eligible, limit)
 	learner, found := promotionCandidate(members)
 	switch {
 	case found && learner.mustVote():
@@ -153,18 +153,17 @@ func normalize(members []Member) (sorted []Member, eligible int) {
 	return sorted, eligible
 }
 
-// effectiveLimit raises an operator's limit until it leaves room for a host besides the witnesses, which always vote.
-func effectiveLimit(members []Member, limit int) int {
+// wantedAmong raises the result of [Wanted] until it leaves room for a host besides the witnesses, which always vote.
+// The raised number is odd unless too few members are eligible.
+func wantedAmong(members []Member, eligible, limit int) int {
 	witnesses := 0
 	for _, m := range members {
 		if m.Role == state.Witness && !m.Leaving {
 			witnesses++
 		}
 	}
-	if limit == 0 || limit > witnesses {
-		return limit
-	}
-	return (witnesses + 1) | 1 // the next odd number
+	withHost := (witnesses + 1) | 1 // the next odd number
+	return max(Wanted(eligible, limit), min(withHost, eligible))
 }
 
 // promotionCandidate returns the learner to promote next: one that must vote, or else the first by name.
@@ -243,5 +242,5 @@ func HasEnoughIn(view *state.State) bool {
 // WantedIn returns how many members will vote once all have caught up.
 func WantedIn(view *state.State) int {
 	members, eligible := normalize(MembersOf(view))
-	return Wanted(eligible, effectiveLimit(members, view.Voting.Limit))
+	return wantedAmong(members, eligible, view.Voting.Limit)
 }

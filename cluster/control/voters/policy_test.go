@@ -1,6 +1,7 @@
 package voters
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -201,6 +202,19 @@ func TestChangesAreSafeAndEnd(t *testing.T) {
 		}
 		rt.Fatalf("the changes do not converge: %+v", members)
 	})
+}
+
+// However many witnesses there are, a voting host is never surplus if it is the only one.
+func TestWitnessesLeaveRoomForAHost(t *testing.T) {
+	members := parse(t, "host:votes,fit,leads")
+	for witnesses := 1; witnesses <= 8; witnesses++ {
+		members = append(members, parse(t, fmt.Sprintf("w%d:votes,fit,want-witness", witnesses))...)
+		for _, limit := range []int{0, 1, 3, 5} {
+			if change := NextChange(members, limit); change != (Change{}) {
+				t.Errorf("%d witnesses, limit %d: got %+v, want no change", witnesses, limit, change)
+			}
+		}
+	}
 }
 
 func majority(members []Member) bool { return safeWithout(members, "") }

@@ -33,6 +33,22 @@ func TestWitnessDoesNotStayLeader(t *testing.T) {
 	})
 }
 
+// Three witnesses would fill all three votes of a cluster of four. The only host keeps its vote and stays the leader.
+func TestOnlyHostLeadsThreeWitnesses(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		host := w.Holder("g1")
+		for _, h := range w.Hosts(host) {
+			mustCall(host, api.RoleRequest{Node: h.Name, Role: "witness"})
+		}
+		w.Sleep(voterChangeTime)
+		for end := time.Now().Add(voterChangeTime); time.Now().Before(end); w.Sleep(time.Millisecond) {
+			if w.Leader() != host {
+				w.Fail("%s, the only host, is not the leader", host.Name)
+			}
+		}
+	})
+}
+
 // The cluster survives the failure of any one node, although the witness is far away.
 func TestFarWitness(t *testing.T) {
 	farWitness(t, func(w *World, holder, other, witness *Host) {
