@@ -97,7 +97,10 @@ number up to five, or two in a cluster of two.
 The cluster maintains this number by promoting learners that are alive and have caught up, and by
 demoting surplus voters. If a voter has been down for the time set with --replace-after, a learner
 replaces it, and it is a learner when it returns. Without a replacement, a failed voter keeps its
-vote, so that failures never shrink the quorum.`,
+vote, so that failures never shrink the quorum.
+
+Roles take precedence: a node with the role voter or witness always votes, and is never replaced.
+Hosts vote beside the witnesses, even if that exceeds the number.`,
 		Example: "  vipctl voters\n  vipctl voters 3\n  vipctl voters --replace-after 30s",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

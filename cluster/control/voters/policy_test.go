@@ -2,6 +2,7 @@ package voters
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -185,6 +186,9 @@ func TestChangesAreSafeAndEnd(t *testing.T) {
 		}
 		for range 4 * n {
 			change := NextChange(members, limit)
+			if demotesLastHost(members, change) {
+				rt.Fatalf("%+v leaves no voter that may lead: %+v", change, members)
+			}
 			if change.Promote == "" && change.Demote == "" {
 				return
 			}
@@ -202,6 +206,16 @@ func TestChangesAreSafeAndEnd(t *testing.T) {
 		}
 		rt.Fatalf("the changes do not converge: %+v", members)
 	})
+}
+
+// demotesLastHost reports whether a change demotes the last voter that may lead, at once or after a leadership transfer.
+// The demotion of a voter that is down does not count, because that voter cannot lead anyway.
+func demotesLastHost(members []Member, change Change) bool {
+	remaining := slices.DeleteFunc(slices.Clone(members), func(m Member) bool {
+		isDemoted := m.Name == change.Demote || (m.IsLeader && change.TransferFirst)
+		return isDemoted && m.Live
+	})
+	return hasVoterToLead(members) && !hasVoterToLead(remaining)
 }
 
 // However many witnesses there are, a voting host is never surplus if it is the only one.

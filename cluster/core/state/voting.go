@@ -55,7 +55,7 @@ type Voters struct {
 
 // Voting holds the operator's settings for choosing voters.
 type Voting struct {
-	// Limit is the maximum number of voters: 1, 3 or 5. 0 selects the default of 5.
+	// Limit is the maximum number of voters unless roles require more: 1, 3 or 5. 0 selects the default of 5.
 	Limit int `json:"limit,omitempty"`
 	// ReplaceAfter is how long a voter must be down before a learner replaces it. 0 selects DefaultReplaceAfter.
 	ReplaceAfter time.Duration `json:"replace_after,omitempty"`
