@@ -235,11 +235,12 @@ func (o *operator) recoverFromLostEntries() {
 		if newest == nil {
 			continue
 		}
-		w.Within(settleTimeout, newest.Name+" notices that its disk works, and that it has no quorum", func() bool {
-			return !warns(newest, condition.DiskFailed, "The disk of "+newest.Name) && warns(newest, condition.NoQuorum, "")
+		// There may be an election after all, because a disk remembers only roughly how far its log has reached.
+		w.Within(settleTimeout, "there is a leader, or "+newest.Name+" notices that only a quorum is missing", func() bool {
+			hasWorkingDisk := !warns(newest, condition.DiskFailed, "The disk of "+newest.Name)
+			return w.Leader() != nil || (hasWorkingDisk && warns(newest, condition.NoQuorum, ""))
 		})
-		// A host may still name the former leader for a moment. There may also be an election after all, because a disk
-		// remembers only roughly how far its log has reached.
+		// A host may still name the former leader for a moment.
 		isRecovered := false
 		w.Within(settleTimeout, "there is a leader, or "+newest.Name+" recovers the cluster", func() bool {
 			isRecovered = w.Leader() == nil && try(newest, api.RecoverRequest{Yes: true, DownFor: time.Minute})
