@@ -80,6 +80,29 @@ func TestHolderLost(t *testing.T) {
 	}
 }
 
+// If the leader's cable is plugged in right after a failover, that node returns before the others have elected a leader.
+// The successor keeps the group anyway.
+func TestLeaderIsPluggedInAfterAFailover(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 3)
+	leader := s.leader()
+	next := s.Except(leader)[0]
+	g := web
+	g.Preempt = false
+	g.Priorities = map[string]int{leader.Name: 120, next.Name: 110}
+	s.apply(g)
+	s.move("web", leader)
+	s.awaitSuccessors("web", next, s.Except(leader)[1])
+	w := s.watch(web4)
+	w.awaitHeld("web", leader, web4)
+
+	s.Must(leader.Host.CutCarrier())
+	w.awaitServed(next.Host.Name, web4)
+	repairCable(s, leader)
+	s.awaitHealthy()
+	w.awaitHeld("web", next, web4)
+}
+
 func repairCable(s *scenario, n *harness.Node) { s.Must(n.Host.Repair()) }
 
 // Moves, drains and a clean stop cause almost no downtime.

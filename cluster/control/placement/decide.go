@@ -196,16 +196,31 @@ func (d *decider) evaluate(node string, set []*state.Group) Candidate {
 	return d.holders.evaluateSet(d.state.Nodes[node], d.health[node], set, set[0])
 }
 
-// reassign moves a set that no single holder can keep to its next holder. If no node is eligible, the set is unassigned.
+// reassign moves a set that no single holder can keep to its next holder. If no node is eligible, the set is unassigned,
+// unless a successor may be taking it over.
 func (d *decider) reassign(set []*state.Group, ranking []Candidate) {
 	move := state.Move{Reason: d.reassignReason(set, ranking)}
-	if next := d.nextHolder(set, ranking); next.Eligible {
+	switch next := d.nextHolder(set, ranking); {
+	case next.Eligible:
 		move.To = next.Node
 		move.Reason.Priority = next.Priority
-	} else {
+	case d.hasSuspectSuccessor(set, ranking):
+		return
+	default:
 		move.Reason.NoCandidate = true
 	}
 	d.moveSet(set, move)
+}
+
+// hasSuspectSuccessor reports whether a node that is in line for a set has missed renewals, but is not known to be unfit.
+//
+// The leader itself may be the node that is cut off. The successor then takes over, and would have to release the set
+// if the leader returned and committed that no node is eligible. A successor that really has failed is soon declared so.
+func (d *decider) hasSuspectSuccessor(set []*state.Group, ranking []Candidate) bool {
+	return slices.ContainsFunc(ranking, func(c Candidate) bool {
+		isInLine := func(g *state.Group) bool { return d.state.Assignments[g.Name].Place(c.Node) > 0 }
+		return c.MayKeep && d.health[c.Node].Suspect != "" && slices.ContainsFunc(set, isInLine)
+	})
 }
 
 // nextHolder returns the node that should get a set from its holder. The result is not eligible if no node is.

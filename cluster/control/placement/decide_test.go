@@ -132,6 +132,16 @@ func TestDecide(t *testing.T) {
 			newCluster(4).group("web", "n1", priorities(110, 100, 100, 90)).next("web", "n2", "n4", "n3").
 				withHealth("n1", lacksInterface("web")).withHealth("n2", lacksInterface("web")),
 			"web>n4 n1 has no interface bond0"},
+		{"a suspect successor may be taking over, so the group is not unassigned",
+			newCluster(2).group("web", "n1").next("web", "n2").
+				withHealth("n1", lacksInterface("web")).withHealth("n2", suspect), ""},
+		{"a suspect successor that is unfit does not take over",
+			newCluster(2).group("web", "n1").next("web", "n2").
+				withHealth("n1", lacksInterface("web")).withHealth("n2", suspect).withHealth("n2", lacksInterface("web")),
+			"web> n1 has no interface bond0, and no other node is eligible"},
+		{"a suspect node that is not in line does not take over",
+			newCluster(2).group("web", "n1").withHealth("n1", lacksInterface("web")).withHealth("n2", suspect),
+			"web> n1 has no interface bond0, and no other node is eligible"},
 		{"a holder that stops is followed by the best node",
 			newCluster(3).group("web", "n1", priorities(110, 100, 90)).next("web", "n3", "n2").withHealth("n1", stopping),
 			"web>n2 n1 is stopping"},

@@ -19,7 +19,7 @@ import (
 //
 // exceptions.go computes when the rules do not apply. A loss of quorum is such a time, so checkNewVoters makes sure that the
 // cluster does not bring one about by itself. checkFlapping detects a rapid series of interruptions that the rules would
-// allow one by one.
+// allow one by one. The first rule does not protect a successor before the log names it, so checkUnassignment does.
 
 const (
 	// checkInterval is the interval at which the rules are evaluated.
@@ -162,6 +162,25 @@ func (w *World) recordInterruption(h *Host, ip netip.Addr) {
 	g.interrupted = append(g.interrupted, interruption{holder: h, at: time.Now()})
 	if h.faults.cannotHandOver {
 		w.allowFailover()
+	}
+	w.checkUnassignment(h, g)
+}
+
+// checkUnassignment fails the scenario if a successor has just released a group because the log says that no node is
+// eligible, although that successor has long been healthy and in line. The caller holds mu.
+func (w *World) checkUnassignment(h *Host, g *groupHistory) {
+	member := h.memberStatus().member
+	if w.safetyOnly || member == nil || g.spec == nil {
+		return
+	}
+	// The status is too old for this, because the next commit may assign the group again.
+	a := member.View().Assignments[g.spec.Name]
+	if a == nil || !a.Reason.NoCandidate || a.Last == h.Name {
+		return
+	}
+	fitSince := latest(w.ineligibleAt(h, g), w.eligibleAt(h, g), w.leaseExcuse(h, 0).until, g.hosts[h].outOfLineAt)
+	if a.Since.Sub(fitSince) > recoveryTime {
+		w.fail("the log leaves %s without a holder, although %s has taken it over", g.address, h.Name)
 	}
 }
 

@@ -70,6 +70,31 @@ func TestHolderFails(t *testing.T) {
 	})
 }
 
+// A leader whose cable is pulled finds itself ineligible, and hears from no other node. If the cable is plugged in before
+// the next election, whatever that leader has decided meanwhile is committed. The successor must keep the group anyway.
+func TestLeaderReturnsJustAfterAFailover(t *testing.T) {
+	for delay := time.Duration(0); delay < time.Second; delay += 250 * time.Millisecond {
+		t.Run(fmt.Sprint("fault after ", delay), func(t *testing.T) {
+			Play(t, pairWithWitness, func(w *World) {
+				leader := w.awaitLeader(w.Host("c"))
+				g := groupsOf(w.setup)[0]
+				g.Checks = []state.CheckUse{{Name: ServiceCheck().Name}}
+				w.applyWithCheck(leader, g, ServiceCheck())
+				w.Sleep(recoveryTime)
+				w.Move("g1", leader)
+				w.Sleep(placementTime + delay)
+
+				repair := w.Isolate(leader)
+				leader.SetService(false)
+				next := w.awaitTakeover("g1", leader, failover)
+				leader.SetService(true)
+				repair()
+				w.stays("g1", next, 5*time.Second)
+			})
+		})
+	}
+}
+
 // However a standby fails, the holder keeps serving, and the group can still be moved.
 func TestStandbyFails(t *testing.T) {
 	need.Time(t)
