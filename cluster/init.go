@@ -29,7 +29,7 @@ func (n *Node) Init(ctx context.Context, r api.InitRequest, progress api.Progres
 		return api.MemberResult{}, errors.New("this host gets its cluster from the `cluster` section of its node file; " +
 			"remove that section to create one by hand")
 	}
-	if err := n.address.Await(ctx, progress); err != nil {
+	if err := errors.Join(n.address.Await(ctx, progress), n.awaitAdvertised(ctx, progress)); err != nil {
 		return api.MemberResult{}, err
 	}
 	return n.create(ctx, trust.NewSecret(), profile, progress)
@@ -49,7 +49,10 @@ func (n *Node) create(
 	if err != nil {
 		return api.MemberResult{}, err
 	}
-	progress("creating cluster " + id.ClusterID)
+	n.mu.Lock()
+	address := n.options.ReachedAt().Addr()
+	n.mu.Unlock()
+	progress(fmt.Sprintf("creating cluster %s; other hosts must reach this one at %s", id.ClusterID, address))
 	if err := m.WaitLease(ctx); err != nil {
 		return api.MemberResult{}, fmt.Errorf("the cluster was created, but this node has no lease yet: %w", err)
 	}

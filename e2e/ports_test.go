@@ -102,6 +102,43 @@ func TestJoinWithoutUDP(t *testing.T) {
 	s.Must(joining.Wait())
 }
 
+// The default route of a host can lead through a network that the other hosts cannot reach. join and doctor then name the
+// address that vipd has chosen, and the key that changes it.
+func TestDefaultRouteOnAnotherNetwork(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 1)
+	const natAddress = "10.0.2.15"
+	addHostBehindNAT := func(name string) *harness.Node {
+		n, err := s.AddHost(s.Wait(), name, harness.NodeOptions{})
+		s.Must(err)
+		s.Must(n.Terminate(s.Wait()))
+		s.ip(n, "link", "add", "nat0", "up", "type", "bridge")
+		s.ip(n, "addr", "add", natAddress+"/24", "dev", "nat0")
+		s.ip(n, "route", "replace", "default", "via", "10.0.2.2")
+		s.useDefaultRouteAddress(n)
+		s.Must(n.Start(s.Wait()))
+		return n
+	}
+	first := addHostBehindNAT("first")
+	n := addHostBehindNAT("newcomer")
+	_, err := api.Call(s.Wait(), first.Client, api.InitRequest{})
+	s.Must(err)
+
+	_, err = s.Join(s.Wait(), n, first)
+	for _, want := range []string{natAddress, "this host's own address", "set `listen`"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("join: got %v, want an error with %q", err, want)
+		}
+	}
+	found, _ := s.runDoctor(n)
+	namesKey := func(f doctor.Finding) bool {
+		return strings.Contains(f.Text, natAddress) && strings.Contains(f.Remedy, "set `listen`")
+	}
+	if !slices.ContainsFunc(found, namesKey) {
+		t.Errorf("doctor: got %+v, want a finding with the address and the key", found)
+	}
+}
+
 func TestJoinFromLoopback(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 1)

@@ -57,7 +57,8 @@ func (c *ctl) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "vipctl",
 		Short: "Control a vipd cluster",
-		Long: `vipctl controls a vipd cluster through the daemon on this host. You can run it on any member.
+		Long: `vipctl controls a vipd cluster through the daemon on this host. You can run it on any member,
+but a witness cannot change the cluster.
 
 To create a cluster:
 

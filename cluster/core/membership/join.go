@@ -198,7 +198,8 @@ func (j *Joiner) Await(ctx context.Context, progress func(string)) error {
 	}, j.Raft.Commits().Later(), &j.Changed, &j.Keyring.Changed)
 	if err != nil && errors.Is(err, context.Cause(ctx)) {
 		return fmt.Errorf("none of the token's members (%s) admitted this node; "+
-			"check that one is reachable on its gossip and cluster ports: %w", j.Peers, err)
+			"check that one is reachable on its gossip and cluster ports, and that it can reach this node at %s "+
+			"(`listen` or `advertise` in the node file): %w", j.Peers, j.Request.Node.Address, err)
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/netip"
 	"time"
 
@@ -75,12 +76,34 @@ func RedeemToken(
 	if refusal != nil {
 		return trust.Token{}, refusal
 	}
-	remedy := "`vipctl doctor` there checks the firewall"
-	if len(token.Peers) > 0 && isLoopback(token.Peers[0].Address) {
-		remedy = "the node that printed the token listens on a loopback address, so set `listen` in its node file, " +
+	return trust.Token{}, fmt.Errorf("cannot reach any of the token's members on its cluster port: %w; %s",
+		lastErr, unreachableRemedy(token, lastErr))
+}
+
+// unreachableRemedy returns the advice for a token whose members cannot be reached. dialErr is the last error, whose text
+// has the addresses of both hosts.
+func unreachableRemedy(token trust.Token, dialErr error) string {
+	switch {
+	case len(token.Peers) > 0 && isLoopback(token.Peers[0].Address):
+		return "the node that printed the token listens on a loopback address, so set `listen` in its node file, " +
 			"restart its vipd and print a new token"
+	case len(token.Peers) == 1 && dialedOwnAddress(dialErr):
+		return "the token has this host's own address, as happens if every host has the same one on a NAT interface; " +
+			"set `listen` on each host to an address on the cluster's network, restart vipd and print a new token"
 	}
-	return trust.Token{}, fmt.Errorf("cannot reach any of the token's members on its cluster port; %s: %w", remedy, lastErr)
+	return "if one of the two addresses is not on the cluster's network, set `listen` in that host's node file, " +
+		"restart its vipd and print a new token; otherwise `vipctl doctor` on the member checks the firewall"
+}
+
+// dialedOwnAddress reports whether err is that of a connection whose source and destination have the same IP address.
+func dialedOwnAddress(err error) bool {
+	failure, ok := errors.AsType[*net.OpError](err)
+	if !ok {
+		return false
+	}
+	source, hasSource := failure.Source.(*net.TCPAddr)
+	destination, hasDestination := failure.Addr.(*net.TCPAddr)
+	return hasSource && hasDestination && source.IP.Equal(destination.IP)
 }
 
 // isLoopback reports whether address is a loopback address with a port.

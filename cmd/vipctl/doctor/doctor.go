@@ -53,6 +53,8 @@ type Host struct {
 	DaemonErr error
 	// Daemon is the daemon's process ID, or 0 if unknown.
 	Daemon int
+
+	listensByDefault bool // the node file has no `listen`, so File.Listen is the address of the default route
 }
 
 // virtualIP is one virtual IP of the specification.
@@ -69,6 +71,7 @@ type virtualIP struct {
 // Examine returns all findings, the most severe first.
 func Examine(ctx context.Context, h Host) []Finding {
 	if !h.File.Listen.IsValid() { // The daemon falls back to the same address.
+		h.listensByDefault = true
 		h.File.Listen, _ = vip.DefaultAddress(func(netip.Addr) bool { return false })
 	}
 	checks := []func(context.Context) []Finding{
@@ -83,6 +86,7 @@ func Examine(ctx context.Context, h Host) []Finding {
 		h.checkScriptDirs,
 		h.checkDisk,
 		h.checkListen,
+		h.checkDefaultListen,
 		h.checkPorts,
 		h.checkPeers,
 		h.checkFirewall,
@@ -95,7 +99,8 @@ func Examine(ctx context.Context, h Host) []Finding {
 	}
 	if h.File.Witness {
 		checks = []func(context.Context) []Finding{
-			h.checkNode, h.checkClock, h.checkDisk, h.checkListen, h.checkPorts, h.checkPeers, h.checkFirewall,
+			h.checkNode, h.checkClock, h.checkDisk, h.checkListen, h.checkDefaultListen, h.checkPorts, h.checkPeers,
+			h.checkFirewall,
 		}
 	}
 	var found []Finding

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"slices"
+	"strings"
 	"syscall"
 
 	"vipd/cluster/condition"
@@ -49,6 +52,42 @@ func (h Host) checkListen(context.Context) []Finding {
 		Text:     fmt.Sprintf("no interface has the address %s (listen), so vipd would wait for it", h.File.Listen),
 		Remedy:   "bring up the interface that has it, or set `listen` in the node file to an address of this host",
 	}}
+}
+
+// checkDefaultListen names the default of `listen` on a host with several networks. Until the node has a peer, no
+// check can tell whether that is the right one.
+func (h Host) checkDefaultListen(context.Context) []Finding {
+	link := linkOf(h.File.Listen)
+	if !h.listensByDefault || link == nil || h.File.Advertise != "" || len(h.others()) > 0 {
+		return nil
+	}
+	others := networksBesides(link)
+	if len(others) == 0 {
+		return nil
+	}
+	return []Finding{{
+		Severity: Note,
+		About:    "node file",
+		Text: fmt.Sprintf("`listen` defaults to %s on %s, where the default route is, but the host also has addresses on %s",
+			h.File.Listen, link.Name, strings.Join(others, ", ")),
+		Remedy: "if the other hosts cannot reach that address, set `listen` in the node file and restart vipd",
+	}}
+}
+
+// networksBesides returns the names of the other interfaces that are up and have a global unicast address.
+func networksBesides(link *net.Interface) (names []string) {
+	isGlobal := func(address net.Addr) bool {
+		prefix, ok := address.(*net.IPNet)
+		return ok && prefix.IP.IsGlobalUnicast()
+	}
+	all, _ := net.Interfaces() // Without the list there is nothing to report.
+	for _, other := range all {
+		addresses, _ := other.Addrs()
+		if other.Index != link.Index && other.Flags&net.FlagUp != 0 && slices.ContainsFunc(addresses, isGlobal) {
+			names = append(names, other.Name)
+		}
+	}
+	return names
 }
 
 // mayHaveBoundPorts reports whether the daemon itself may be what uses the ports.
