@@ -196,15 +196,17 @@ func (d *decider) evaluate(node string, set []*state.Group) Candidate {
 	return d.holders.evaluateSet(d.state.Nodes[node], d.health[node], set, set[0])
 }
 
-// reassign moves a set that no single holder can keep to its next holder. If no node is eligible, the set is unassigned,
-// unless a successor may be taking it over.
+// reassign moves a set that no single holder can keep to its next holder. If no node is eligible, the set is unassigned.
 func (d *decider) reassign(set []*state.Group, ranking []Candidate) {
+	next, isSuccessor := d.nextHolder(set, ranking)
 	move := state.Move{Reason: d.reassignReason(set, ranking)}
-	switch next := d.nextHolder(set, ranking); {
+	switch {
 	case next.Eligible:
 		move.To = next.Node
 		move.Reason.Priority = next.Priority
-	case d.hasSuspectSuccessor(set, ranking):
+	case isSuccessor:
+		// The successor has missed renewals, but the leader may be the node that is cut off. The successor then takes
+		// over, and any other decision would undo that when the leader returns.
 		return
 	default:
 		move.Reason.NoCandidate = true
@@ -212,38 +214,29 @@ func (d *decider) reassign(set []*state.Group, ranking []Candidate) {
 	d.moveSet(set, move)
 }
 
-// hasSuspectSuccessor reports whether a node that is in line for a set has missed renewals, but is not known to be unfit.
-//
-// The leader itself may be the node that is cut off. The successor then takes over, and would have to release the set
-// if the leader returned and committed that no node is eligible. A successor that really has failed is soon declared so.
-func (d *decider) hasSuspectSuccessor(set []*state.Group, ranking []Candidate) bool {
-	return slices.ContainsFunc(ranking, func(c Candidate) bool {
-		isInLine := func(g *state.Group) bool { return d.state.Assignments[g.Name].Place(c.Node) > 0 }
-		return c.MayKeep && d.health[c.Node].Suspect != "" && slices.ContainsFunc(set, isInLine)
-	})
-}
-
-// nextHolder returns the node that should get a set from its holder. The result is not eligible if no node is.
+// nextHolder returns the node that should get a set from its holder, and whether that node is a successor that takes over
+// by itself. Such a successor may be suspect. Any other result is eligible, unless no node is.
 //
 // A holder that yields a group loses it to the first successor that is fit, without the leader. Choosing any other node
 // would move the group twice, which is worth it only if that successor is damped.
-func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) Candidate {
+func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) (next Candidate, isSuccessor bool) {
+	mayTakeOver := func(c Candidate) bool { return c.canPreempt() || (c.MayKeep && d.health[c.Node].Suspect != "") }
 	for _, g := range set {
 		a := d.state.Assignments[g.Name]
 		if !d.health[a.Holder].Yields(g.Name) {
 			continue
 		}
 		for _, node := range a.Next {
-			i := slices.IndexFunc(ranking, func(c Candidate) bool { return c.Node == node && c.canPreempt() })
+			i := slices.IndexFunc(ranking, func(c Candidate) bool { return c.Node == node && mayTakeOver(c) })
 			if i >= 0 {
-				return ranking[i]
+				return ranking[i], true
 			}
 		}
 	}
 	if len(ranking) == 0 {
-		return Candidate{}
+		return Candidate{}, false
 	}
-	return ranking[0]
+	return ranking[0], false
 }
 
 // reassignReason returns why a set needs a new holder.

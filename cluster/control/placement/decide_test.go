@@ -135,6 +135,12 @@ func TestDecide(t *testing.T) {
 		{"a suspect successor may be taking over, so the group is not unassigned",
 			newCluster(2).group("web", "n1").next("web", "n2").
 				withHealth("n1", lacksInterface("web")).withHealth("n2", suspect), ""},
+		{"a suspect successor may be taking over, so the group does not go to the next in line",
+			newCluster(3).group("web", "n1").next("web", "n2", "n3").
+				withHealth("n1", lacksInterface("web")).withHealth("n2", suspect), ""},
+		{"a suspect successor does not take over from a holder that is merely excluded",
+			newCluster(2).group("web", "n1", priorities(0, 1)).next("web", "n2").withHealth("n2", suspect),
+			"web> n1's priority is 0, and no other node is eligible"},
 		{"a suspect successor that is unfit does not take over",
 			newCluster(2).group("web", "n1").next("web", "n2").
 				withHealth("n1", lacksInterface("web")).withHealth("n2", suspect).withHealth("n2", lacksInterface("web")),

@@ -173,7 +173,7 @@ func (w *World) checkUnassignment(h *Host, g *groupHistory) {
 	if w.safetyOnly || member == nil || g.spec == nil {
 		return
 	}
-	// The status is too old for this, because the next commit may assign the group again.
+	// This reads the current view, because the cached status may miss a short unassignment.
 	a := member.View().Assignments[g.spec.Name]
 	if a == nil || !a.Reason.NoCandidate || a.Last == h.Name {
 		return

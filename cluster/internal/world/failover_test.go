@@ -73,26 +73,36 @@ func TestHolderFails(t *testing.T) {
 // A leader whose cable is pulled finds itself ineligible, and hears from no other node. If the cable is plugged in before
 // the next election, whatever that leader has decided meanwhile is committed. The successor must keep the group anyway.
 func TestLeaderReturnsJustAfterAFailover(t *testing.T) {
-	for delay := time.Duration(0); delay < time.Second; delay += 250 * time.Millisecond {
-		t.Run(fmt.Sprint("fault after ", delay), func(t *testing.T) {
-			Play(t, pairWithWitness, func(w *World) {
-				leader := w.awaitLeader(w.Host("c"))
-				g := groupsOf(w.setup)[0]
-				g.Checks = []state.CheckUse{{Name: ServiceCheck().Name}}
-				w.applyWithCheck(leader, g, ServiceCheck())
-				w.Sleep(recoveryTime)
-				w.Move("g1", leader)
-				w.Sleep(placementTime + delay)
-
-				repair := w.Isolate(leader)
-				leader.SetService(false)
-				next := w.awaitTakeover("g1", leader, failover)
-				leader.SetService(true)
-				repair()
-				w.stays("g1", next, 5*time.Second)
+	for _, setup := range []Setup{pairWithWitness, {Hosts: 3, Groups: 1}} {
+		for delay := time.Duration(0); delay < time.Second; delay += 250 * time.Millisecond {
+			t.Run(fmt.Sprintf("witness %v, fault after %v", setup.Witness, delay), func(t *testing.T) {
+				Play(t, setup, func(w *World) { returnJustAfterAFailover(w, delay) })
 			})
-		})
+		}
 	}
+}
+
+// returnJustAfterAFailover is the scenario of TestLeaderReturnsJustAfterAFailover. delay shifts the fault against the
+// health check and the renewals.
+func returnJustAfterAFailover(w *World, delay time.Duration) {
+	leader := w.awaitLeader(w.Host("c"))
+	g := groupsOf(w.setup)[0]
+	g.Checks = []state.CheckUse{{Name: ServiceCheck().Name}}
+	w.applyWithCheck(leader, g, ServiceCheck())
+	w.Sleep(recoveryTime)
+	w.Move("g1", leader)
+	w.Sleep(placementTime + delay)
+
+	repair := w.Isolate(leader)
+	leader.SetService(false)
+	next := w.awaitTakeover("g1", leader, failover)
+	// The leader hears from the successor last.
+	repairPath := w.CutPath(leader, next)
+	repair()
+	w.stays("g1", next, time.Second)
+	repairPath()
+	leader.SetService(true)
+	w.stays("g1", next, 5*time.Second)
 }
 
 // However a standby fails, the holder keeps serving, and the group can still be moved.
