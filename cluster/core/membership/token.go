@@ -80,8 +80,7 @@ func RedeemToken(
 		lastErr, unreachableRemedy(token, lastErr))
 }
 
-// unreachableRemedy returns the advice for a token whose members cannot be reached. dialErr is the last error, whose text
-// has the addresses of both hosts.
+// unreachableRemedy returns the advice for a token whose members cannot be reached. dialErr is the last error.
 func unreachableRemedy(token trust.Token, dialErr error) string {
 	switch {
 	case len(token.Peers) > 0 && isLoopback(token.Peers[0].Address):
@@ -91,7 +90,7 @@ func unreachableRemedy(token trust.Token, dialErr error) string {
 		return "the token has this host's own address, as happens if every host has the same one on a NAT interface; " +
 			"set `listen` on each host to an address on the cluster's network, restart vipd and print a new token"
 	}
-	return "if one of the two addresses is not on the cluster's network, set `listen` in that host's node file, " +
+	return "if this host or the member uses an address on the wrong network, set `listen` in that host's node file, " +
 		"restart its vipd and print a new token; otherwise `vipctl doctor` on the member checks the firewall"
 }
 

@@ -55,10 +55,11 @@ func (h Host) checkListen(context.Context) []Finding {
 }
 
 // checkDefaultListen names the default of `listen` on a host with several networks. Until the node has a peer, no
-// check can tell whether that is the right one.
+// check can tell whether that is the right address.
 func (h Host) checkDefaultListen(context.Context) []Finding {
 	link := linkOf(h.File.Listen)
-	if !h.listensByDefault || link == nil || h.File.Advertise != "" || len(h.others()) > 0 {
+	hasNoPeer := h.Status != nil && len(h.others()) == 0
+	if !h.listensByDefault || link == nil || h.File.Advertise != "" || !hasNoPeer {
 		return nil
 	}
 	others := networksBesides(link)
