@@ -418,7 +418,16 @@ func (n *Node) Reaches(peer string) bool { return n.transport.contacts.reachable
 func (n *Node) PeerStarted(peer, incarnation string) { n.transport.dialer.process(peer, incarnation) }
 
 // NewestConfig returns the index of the newest configuration in this node's log, committed or not.
-func (n *Node) NewestConfig() uint64 { return max(n.log.last().lastConfig, n.View().Voters.Index) }
+//
+// The log counts only beyond the view. Raft does not discard a conflicting log when it installs a snapshot, so an
+// earlier entry may be a configuration that was never committed.
+func (n *Node) NewestConfig() uint64 {
+	view := n.View()
+	if logged := n.log.last().lastConfig; logged > view.Index {
+		return logged
+	}
+	return view.Voters.Index
+}
 
 // configuration returns the newest configuration, committed or not.
 func (n *Node) configuration() raft.Configuration {

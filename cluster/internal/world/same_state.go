@@ -10,7 +10,8 @@ import (
 	"vipd/cluster/core/state"
 )
 
-// SameState fails the scenario unless all hosts reach the same log index with identical states.
+// SameState fails the scenario unless all hosts reach the same log index with identical states, and none has an
+// uncommitted configuration.
 func (w *World) SameState() {
 	w.Within(settleTimeout, "all hosts have the newest state", func() bool {
 		first, text := w.hosts[0].state()
@@ -25,6 +26,15 @@ func (w *World) SameState() {
 		}
 		return true
 	})
+	// A voter with an uncommitted configuration grants no leases, which goes unnoticed while the others form a quorum.
+	for _, h := range w.hosts {
+		w.Within(settleTimeout, h.Name+" has no uncommitted configuration", func() bool {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			status := h.memberStatus()
+			return status.view != nil && status.newestConfig == status.view.Voters.Index
+		})
+	}
 }
 
 // state returns a host's log index, and its groups and history as text. The index is 0 if it changed during the call.

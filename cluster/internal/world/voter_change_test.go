@@ -53,6 +53,39 @@ func TestLeaderDiesDuringPromotion(t *testing.T) {
 	}
 }
 
+// A leader is cut off with a promotion that no other voter has, and later catches up from a snapshot, which does not
+// remove that entry. The node must grant leases again, although no newer configuration follows.
+func TestSnapshotSupersedesALostPromotion(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1, LogBytes: 1 << 10}, func(w *World) {
+		learner, former := w.learner(), w.Leader()
+		holder := w.Hosts(former, learner)[0]
+		w.Move("g1", holder)
+		w.Sleep(placementTime)
+		raft := former.Node().RunningMember().Raft
+		committed := raft.NewestConfig()
+		w.Delay([]*Host{former}, w.Hosts(former), 10*time.Millisecond)
+		w.promote(learner)
+		repair := w.Partition([]*Host{former, learner}, w.Hosts(former, learner))
+		w.Within(time.Second, "the leader appends the promotion", func() bool { return raft.NewestConfig() > committed })
+
+		leader := w.awaitLeader(former)
+		mustCall(leader, api.RoleRequest{Node: learner.Name, Role: "learner"})
+		g := groupsOf(w.setup)[0]
+		for range 50 { // The other nodes compact their logs.
+			g.Priority++
+			w.apply(leader, g)
+		}
+		crashAndRestart(leader) // This ends the append from before the compaction, which would replace the entry.
+		w.awaitLeader(former)
+		repair()
+		w.Rejoined()
+		w.SameState()
+
+		w.Hosts(former, learner, holder)[0].PowerOff()
+		w.stays("g1", holder, 3*time.Second)
+	})
+}
+
 // The leader reaches only the voter that it is demoting, and then dies. If that node had the newest log and no vote, no
 // leader could be elected.
 func TestLeaderDiesDuringDemotion(t *testing.T) {
