@@ -419,8 +419,8 @@ func (n *Node) PeerStarted(peer, incarnation string) { n.transport.dialer.proces
 
 // NewestConfig returns the index of the newest configuration in this node's log, committed or not.
 //
-// The log counts only beyond the view. Raft does not discard a conflicting log when it installs a snapshot, so an
-// earlier entry may be a configuration that was never committed.
+// Entries up to the view's index are ignored. The view has every committed configuration among them, and a snapshot may
+// have superseded the others, which trackedLog does not learn.
 func (n *Node) NewestConfig() uint64 {
 	view := n.View()
 	if logged := n.log.last().lastConfig; logged > view.Index {
