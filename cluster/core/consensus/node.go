@@ -194,8 +194,19 @@ func (n *Node) announceCommits() {
 		case <-committed:
 			if index := n.View().Index; index > announced && n.raft().State() == raft.Leader {
 				announced = index
-				n.raft().Barrier(enqueueTimeout) // After a failure, the followers wait for commitTimeout.
+				n.appendEmptyEntry(n.transport.ctx)
 			}
+		}
+	}
+}
+
+// appendEmptyEntry returns when an empty entry is committed, or cannot be. Raft refuses the entry during a leadership transfer,
+// so the attempt is repeated until the transfer has ended. After any other failure, the followers wait for commitTimeout.
+func (n *Node) appendEmptyEntry(ctx context.Context) {
+	for {
+		err := await(ctx, n.raft().Barrier(enqueueTimeout))
+		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) || !loop.Sleep(ctx, barrierRetry) {
+			return
 		}
 	}
 }

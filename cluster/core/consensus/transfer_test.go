@@ -1,9 +1,11 @@
 package consensus
 
 import (
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -48,5 +50,72 @@ func TestRepeatedTransfersToAStalledVoter(t *testing.T) {
 
 		close(resume)
 		b.lead(a)
+	})
+}
+
+// A voter that may not campaign must decline a transfer. If it accepted, it would start a new term and request no votes, which
+// would leave the cluster without a leader.
+func TestVoterThatMayNotCampaignDeclinesATransfer(t *testing.T) {
+	for name, preventCampaign := range map[string]func(*peer){
+		"possibly removed": func(p *peer) { p.DisableCampaign(true) },
+		"disk not verified": func(p *peer) {
+			p.unverified = true
+			p.restart()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				a, b, _ := threeVoters(t)
+				preventCampaign(b)
+				a.propose(startedCommand("a"))
+				b.awaitView(a)
+				term := a.Term()
+
+				if a.Transfer(t.Context(), "b") == nil {
+					t.Error("the transfer succeeded")
+				}
+				synctest.Wait()
+				diff(t, "b's term", term, b.Term())
+				if _, err := a.Propose(t.Context(), startedCommand("b")); err != nil {
+					t.Errorf("the leader cannot commit after the transfer: %v", err)
+				}
+
+				b.DisableCampaign(false)
+				b.SetVerified(true)
+				b.lead(a)
+			})
+		})
+	}
+}
+
+// Raft appends nothing during a transfer, not even the empty entry that announces a commit. If the transfer fails, the followers
+// must still learn of that commit without waiting for commitTimeout.
+func TestCommitDuringAFailedTransferIsAnnounced(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a := newLeader(t)
+		b := a.newVoter("b")
+		var stalls atomic.Bool
+		resume := make(chan struct{})
+		b.wrapLogs = func(logs raft.LogStore) raft.LogStore { return stallingLog{logs, &stalls, resume} }
+		b.restart()
+		b.DisableCampaign(true)
+		a.propose(startedCommand("a"))
+		b.awaitView(a)
+		synctest.Wait()
+
+		stalls.Store(true)
+		var calls sync.WaitGroup
+		calls.Go(func() { _, _ = a.Propose(t.Context(), startedCommand("b")) })
+		synctest.Wait()
+		calls.Go(func() { _ = a.Transfer(t.Context(), "b") })
+		synctest.Wait()
+		close(resume)
+		calls.Wait()
+
+		start := time.Now()
+		b.awaitView(a)
+		if took := time.Since(start); took > commitTimeout/2 {
+			t.Errorf("b learned of the commit after %v", took)
+		}
 	})
 }

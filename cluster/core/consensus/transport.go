@@ -391,8 +391,27 @@ func (t *transport) checkRequest(command any) error {
 	if header, candidate := candidateOf(command); header != nil {
 		return t.checkCandidate(candidate)
 	}
-	if args, isAppend := command.(*raft.AppendEntriesRequest); isAppend {
+	switch args := command.(type) {
+	case *raft.AppendEntriesRequest:
 		return t.checkDivergence(args)
+	case *raft.TimeoutNowRequest:
+		return t.checkTakeover()
+	default:
+		return nil
+	}
+}
+
+// checkTakeover returns an error if this node must decline a leadership transfer, because it may not campaign. Raft would start
+// a new term regardless, and that would depose the leader without electing another.
+func (t *transport) checkTakeover() error {
+	r := t.log.raft.Load()
+	if r == nil {
+		return errMayNotCampaign
+	}
+	// A leader sends the request only to a voter that has its whole log, and that log ends in the current term.
+	term := r.CurrentTerm()
+	if !t.mayCampaign(LogPosition{CurrentTerm: term + 1, Term: term, Index: r.LastIndex()}) {
+		return errMayNotCampaign
 	}
 	return nil
 }

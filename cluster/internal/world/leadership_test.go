@@ -193,6 +193,30 @@ func TestTransferToADeafVoterDelaysNoMove(t *testing.T) {
 	})
 }
 
+// While one host is down, the other restarts vipd and hands leadership to the witness. The witness soon offers it back, but the
+// host may not campaign as long as it waits for the dead host's response at startup. The cluster must not lose its leader over that.
+func TestHostRestartsWhileTheOtherIsDown(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		witness := w.Host("c")
+		host := w.awaitLeader(witness)
+		w.Move("g1", host)
+		w.Hosts(host, witness)[0].PowerOff()
+		w.Sleep(5 * time.Second)
+		host.Stop()
+		host.Start()
+		w.Within(time.Second, "the host has a lease again", func() bool { return hasLease(host) })
+		for end := time.Now().Add(5 * time.Second); time.Now().Before(end); w.Sleep(100 * time.Millisecond) {
+			start := time.Now()
+			mustCall(host, api.PauseRequest{On: false})
+			if took := time.Since(start); took > time.Second {
+				w.Fail("a command took %v", took)
+			}
+		}
+		w.Within(settleTimeout, "the host leads again", func() bool { return w.Leader() == host })
+		w.stays("g1", host, time.Second)
+	})
+}
+
 // beginTransfer makes the leader offer its leadership to target. ended is closed when the transfer has succeeded or failed.
 func beginTransfer(w *World, leader, target *Host) (ended <-chan struct{}) {
 	ended = w.inBackground(func() { _ = leader.Node().RunningMember().Raft.Transfer(context.Background(), target.Name) })
