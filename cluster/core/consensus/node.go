@@ -194,7 +194,8 @@ func (n *Node) announceCommits() {
 		case <-committed:
 			if index := n.View().Index; index > announced && n.raft().State() == raft.Leader {
 				announced = index
-				n.appendEmptyEntry(n.transport.ctx)
+				// The next announcement must not wait for this one, or it could be appended just after AwaitReplication returns.
+				n.goroutines.Go(func() { n.appendEmptyEntry(n.transport.ctx) })
 			}
 		}
 	}

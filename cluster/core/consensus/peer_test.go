@@ -151,6 +151,15 @@ func (p *peer) restart() {
 	p.start(false)
 }
 
+// restartWithStallingLog restarts p with a log whose writes hang once stalls is true, until resume is called.
+func (p *peer) restartWithStallingLog(stalls *atomic.Bool) (resume func()) {
+	p.t.Helper()
+	resumed := make(chan struct{})
+	p.wrapLogs = func(logs raft.LogStore) raft.LogStore { return stallingLog{logs, stalls, resumed} }
+	p.restart()
+	return func() { close(resumed) }
+}
+
 // lead waits until p leads, and transfers leadership from any of the others.
 func (p *peer) lead(others ...*peer) {
 	p.t.Helper()

@@ -31,9 +31,7 @@ func TestRepeatedTransfersToAStalledVoter(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		a, b, _ := threeVoters(t)
 		var stalls atomic.Bool
-		resume := make(chan struct{})
-		b.wrapLogs = func(logs raft.LogStore) raft.LogStore { return stallingLog{logs, &stalls, resume} }
-		b.restart()
+		resume := b.restartWithStallingLog(&stalls)
 		b.awaitView(a)
 		stalls.Store(true)
 		a.propose(startedCommand("a"))
@@ -48,7 +46,7 @@ func TestRepeatedTransfersToAStalledVoter(t *testing.T) {
 			t.Errorf("the leader cannot commit after the failed transfers: %v", err)
 		}
 
-		close(resume)
+		resume()
 		b.lead(a)
 	})
 }
@@ -92,24 +90,25 @@ func TestVoterThatMayNotCampaignDeclinesATransfer(t *testing.T) {
 // must still learn of that commit without waiting for commitTimeout.
 func TestCommitDuringAFailedTransferIsAnnounced(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a := newLeader(t)
-		b := a.newVoter("b")
+		a, b, c := threeVoters(t)
 		var stalls atomic.Bool
-		resume := make(chan struct{})
-		b.wrapLogs = func(logs raft.LogStore) raft.LogStore { return stallingLog{logs, &stalls, resume} }
-		b.restart()
-		b.DisableCampaign(true)
+		resumeB := b.restartWithStallingLog(&stalls)
+		resumeC := c.restartWithStallingLog(&stalls)
+		c.DisableCampaign(true)
 		a.propose(startedCommand("a"))
 		b.awaitView(a)
+		c.awaitView(a)
 		synctest.Wait()
 
 		stalls.Store(true)
 		var calls sync.WaitGroup
 		calls.Go(func() { _, _ = a.Propose(t.Context(), startedCommand("b")) })
 		synctest.Wait()
-		calls.Go(func() { _ = a.Transfer(t.Context(), "b") })
+		calls.Go(func() { _ = a.Transfer(t.Context(), "c") })
 		synctest.Wait()
-		close(resume)
+		resumeB() // The command is committed while the transfer waits for c to catch up.
+		synctest.Wait()
+		resumeC()
 		calls.Wait()
 
 		start := time.Now()
