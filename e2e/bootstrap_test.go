@@ -33,6 +33,7 @@ func TestBootstrapFromNodeFile(t *testing.T) {
 		secret, specification)}))
 	s.Must(s.AwaitGroup(s.Wait(), "web", "is held", func(g api.GroupStatus) bool { return g.Settled() }))
 	s.awaitHealthy()
+	s.awaitVoters()
 
 	n := s.holder("web")
 	w := s.watch(web4)

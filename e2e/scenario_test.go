@@ -66,6 +66,26 @@ func (s *scenario) awaitHealthy() {
 	s.Must(s.AwaitHealthy(s.Wait()))
 }
 
+// awaitVoters waits until every node knows that all nodes vote. A cluster that forms by itself is healthy before that, but does
+// not survive the loss of its first node yet.
+func (s *scenario) awaitVoters() {
+	s.Helper()
+	for _, n := range s.Nodes {
+		s.Await(n.Name+" knows that all nodes vote", func(ctx context.Context) error {
+			status, err := n.Status(ctx)
+			if err != nil {
+				return err
+			}
+			for _, member := range status.Nodes {
+				if member.Role != "voter" {
+					return fmt.Errorf("%s is a %s", member.Name, member.Role)
+				}
+			}
+			return nil
+		})
+	}
+}
+
 func (s *scenario) leader() *harness.Node {
 	s.Helper()
 	n, err := s.Leader(s.Wait())
