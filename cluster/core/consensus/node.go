@@ -194,15 +194,17 @@ func (n *Node) announceCommits() {
 		case <-committed:
 			if index := n.View().Index; index > announced && n.raft().State() == raft.Leader {
 				announced = index
-				// The next announcement must not wait for this one, or it could be appended just after AwaitReplication returns.
+				// This loop must not wait for the entry's commit. That would delay the next empty entry, and a change of the
+				// voters could then queue behind it; see AwaitReplication.
 				n.goroutines.Go(func() { n.appendEmptyEntry(n.transport.ctx) })
 			}
 		}
 	}
 }
 
-// appendEmptyEntry returns when an empty entry is committed, or cannot be. Raft refuses the entry during a leadership transfer,
-// so the attempt is repeated until the transfer has ended. After any other failure, the followers wait for commitTimeout.
+// appendEmptyEntry appends an empty entry and waits for its commit. Raft refuses new entries during a leadership transfer, so
+// the method retries until the transfer has ended. It ignores other errors, because Raft itself sends the commit index to the
+// followers after commitTimeout.
 func (n *Node) appendEmptyEntry(ctx context.Context) {
 	for {
 		err := await(ctx, n.raft().Barrier(enqueueTimeout))
@@ -431,8 +433,8 @@ func (n *Node) PeerStarted(peer, incarnation string) { n.transport.dialer.proces
 
 // NewestConfig returns the index of the newest configuration in this node's log, committed or not.
 //
-// Entries up to the view's index are ignored. The view has every committed configuration among them, and a snapshot may
-// have superseded the others, which trackedLog does not learn.
+// Up to the view's index, the view is trusted instead of the log. Installing a snapshot does not truncate the log, so
+// trackedLog may still name an old configuration that was never committed.
 func (n *Node) NewestConfig() uint64 {
 	view := n.View()
 	if logged := n.log.last().lastConfig; logged > view.Index {

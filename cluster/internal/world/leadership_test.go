@@ -193,8 +193,9 @@ func TestTransferToADeafVoterDelaysNoMove(t *testing.T) {
 	})
 }
 
-// While one host is down, the other restarts vipd and hands leadership to the witness. The witness soon offers it back, but the
-// host may not campaign as long as it waits for the dead host's response at startup. The cluster must not lose its leader over that.
+// One host is down, and vipd restarts on the other, so the witness becomes the leader. The witness tries to transfer leadership
+// back while the restarted host still waits for the dead host's response and is not allowed to campaign. The cluster must keep
+// accepting commands, and the host must become the leader later.
 func TestHostRestartsWhileTheOtherIsDown(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
 		witness := w.Host("c")

@@ -10,8 +10,8 @@ import (
 	"vipd/cluster/core/state"
 )
 
-// SameState fails the scenario unless all hosts reach the same log index with identical states, and none has an
-// uncommitted configuration.
+// SameState waits until all hosts have the same log index and identical states, and until no host has an uncommitted Raft
+// configuration. The scenario fails if that does not happen.
 func (w *World) SameState() {
 	w.Within(settleTimeout, "all hosts have the newest state", func() bool {
 		first, text := w.hosts[0].state()

@@ -53,8 +53,8 @@ func TestLeaderDiesDuringPromotion(t *testing.T) {
 	}
 }
 
-// A leader is cut off with a promotion that no other voter has, and later catches up from a snapshot, without a
-// truncation of its log. The node must grant leases again, although no newer configuration follows.
+// A leader appends a promotion, but is partitioned before any other voter receives the entry. The node later catches up from a
+// snapshot, which leaves the uncommitted promotion in its log. That stale entry must not keep the node from granting leases.
 func TestSnapshotSupersedesALostPromotion(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1, LogBytes: 1 << 10}, func(w *World) {
 		learner, former := w.learner(), w.Leader()
