@@ -89,10 +89,12 @@ func TestLeaderIsPluggedInAfterAFailover(t *testing.T) {
 	next := s.Except(leader)[0]
 	g := web
 	g.Preempt = false
+	// The cable is pulled while the addresses are new, when any successor may be the first to claim them. So there is only one.
+	g.Nodes = []string{leader.Name, next.Name}
 	g.Priorities = map[string]int{leader.Name: 120, next.Name: 110}
 	s.apply(g)
 	s.move("web", leader)
-	s.awaitSuccessors("web", next, s.Except(leader)[1])
+	s.awaitSuccessors("web", next)
 	w := s.watch(web4)
 	w.awaitHeld("web", leader, web4)
 
