@@ -189,6 +189,7 @@ func (c *Control) addHealth() {
 		Peers:    c.core.Network,
 		Host:     c.core.Host,
 		Links:    o.Links,
+		Serves:   c.core.Gate.Serves,
 		Compose:  c.composeReport,
 		Triggers: []*loop.Topic{&c.Outdated, c.core.Lease.Changes(), c.core.DiskChanged},
 	})

@@ -95,6 +95,7 @@ type Lease interface {
 type Gate interface {
 	Granted() map[netip.Addr]lease.Grant
 	Permits(ip netip.Addr, withoutLease bool) bool
+	Serves(ip netip.Addr) bool
 	Deadline() promise.Instant
 	Enforced() bool
 	Kept() bool

@@ -22,12 +22,12 @@ const VerdictTime = retestTime + 3*loop.Tick
 // later. A verdict keeps a group from this node for good, so it must not rest on such a report.
 type probeConditions struct {
 	updatedAt      promise.Instant
-	heldSince      map[string]promise.Instant // by group
+	servedSince    map[string]promise.Instant // by group
 	connectedSince map[string]promise.Instant // by node that has a lease and exchanges reports with this one
 }
 
-// update records this node's new report, and the current reports of all nodes.
-func (c *probeConditions) update(cluster Cluster, own Report, reports map[string]Report) {
+// update records this node's new report, the groups that it is serving, and the current reports of all nodes.
+func (c *probeConditions) update(cluster Cluster, own Report, served []string, reports map[string]Report) {
 	now := cluster.Now
 	before := *c
 	wasStalled := now.Sub(c.updatedAt) > MaxReportAge
@@ -42,9 +42,9 @@ func (c *probeConditions) update(cluster Cluster, own Report, reports map[string
 		return now
 	}
 
-	*c = probeConditions{updatedAt: now, heldSince: map[string]promise.Instant{}, connectedSince: map[string]promise.Instant{}}
-	for group := range own.Holds {
-		c.heldSince[group] = since(before.heldSince, group)
+	*c = probeConditions{updatedAt: now, servedSince: map[string]promise.Instant{}, connectedSince: map[string]promise.Instant{}}
+	for _, group := range served {
+		c.servedSince[group] = since(before.servedSince, group)
 	}
 	for node, report := range reports {
 		isConnected := !report.NoLease && canExchangeReports(node, report, cluster.Self, cluster.Own())
@@ -70,7 +70,7 @@ func (c *probeConditions) withoutStaleFailures(cluster Cluster, reports map[stri
 
 // wasRetested reports whether a prober had enough time to probe a group under good conditions when its report arrived.
 func (c *probeConditions) wasRetested(group, prober string, reportedAt promise.Instant) bool {
-	heldSince, isHeld := c.heldSince[group]
+	servedSince, isServed := c.servedSince[group]
 	connectedSince, isConnected := c.connectedSince[prober]
-	return isHeld && isConnected && reportedAt.Sub(max(heldSince, connectedSince)) >= retestTime
+	return isServed && isConnected && reportedAt.Sub(max(servedSince, connectedSince)) >= retestTime
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -37,6 +38,7 @@ func reporterOf(view *state.State, parts ...part) (r *Reporter, sent *broadcasts
 		Peers:   sent,
 		Host:    host,
 		Links:   fakeLinks{},
+		Serves:  func(netip.Addr) bool { return true },
 		Compose: compose,
 	}), sent
 }

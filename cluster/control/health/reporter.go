@@ -45,6 +45,8 @@ type ReporterOptions struct {
 	Peers   Sender
 	Host    Host
 	Links   Links
+	// Serves reports whether the fence passes a virtual IP right now.
+	Serves func(netip.Addr) bool
 	// Compose returns a report with the status of the node's components. The Reporter adds the rest.
 	Compose func() Report
 	// Triggers are notified when the result of Compose may have changed.
@@ -237,7 +239,7 @@ func (r *Reporter) blackholed(cluster Cluster, own Report) map[string]Blackhole 
 	now := cluster.Now
 	reports := cluster.Current()
 	r.probeGaps.update(view, self, reports, now)
-	r.conditions.update(cluster, own, reports)
+	r.conditions.update(cluster, own, r.servedGroups(view, own), reports)
 	entries := r.blackholes.update(view, self, r.conditions.withoutStaleFailures(cluster, reports), now)
 	for name, entry := range entries {
 		if entry.For > 0 {
@@ -246,4 +248,16 @@ func (r *Reporter) blackholed(cluster Cluster, own Report) map[string]Blackhole 
 		}
 	}
 	return entries
+}
+
+// servedGroups returns the groups in own.Holds of which the fence passes at least one address. Holds alone is no proof of that,
+// because it is not updated while the node waits for a firewall reload.
+func (r *Reporter) servedGroups(view *state.State, own Report) (served []string) {
+	isServed := func(a state.Address) bool { return r.opts.Serves(a.Prefix.Addr()) }
+	for name := range own.Holds {
+		if g := view.Groups[name]; g != nil && slices.ContainsFunc(g.Addresses, isServed) {
+			served = append(served, name)
+		}
+	}
+	return served
 }

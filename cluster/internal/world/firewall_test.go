@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/control/health"
 )
 
 // giveBothGroupsToOneHost moves g2 to the holder of g1, which is not the leader.
@@ -99,4 +100,23 @@ func TestMoveWhileTheFenceIsBeingRestored(t *testing.T) {
 			w.Settle()
 		})
 	}
+}
+
+// A partition ends after the holder's fence has shut but before its lease has expired, and a firewall reload keeps the holder
+// from reopening the fence. The probes that fail meanwhile say nothing about the network, so the holder keeps its group and
+// does not become the last choice for it.
+func TestShutFenceIsNotABlackhole(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		enableProbes(w)
+		holder := w.Holder("g1")
+		w.stays("g1", holder, health.VerdictTime)
+
+		reloaded := w.inBackground(func() { holder.ReloadFirewall(2 * health.VerdictTime) })
+		repair := w.Isolate(holder)
+		w.Within(grantExpiry, "the fence shuts", func() bool { return w.Holder("g1") == nil })
+		repair()
+		<-reloaded
+		w.HeldWithin(handoverTime)
+		w.stays("g1", holder, health.VerdictTime)
+	})
 }
