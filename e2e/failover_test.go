@@ -89,7 +89,7 @@ func TestLeaderIsPluggedInAfterAFailover(t *testing.T) {
 	next := s.Except(leader)[0]
 	g := web
 	g.Preempt = false
-	// The cable is pulled while the addresses are new, when any successor may be the first to claim them. So there is only one.
+	// The group gets a single successor, because any successor could be the first to claim addresses that are still new.
 	g.Nodes = []string{leader.Name, next.Name}
 	g.Priorities = map[string]int{leader.Name: 120, next.Name: 110}
 	s.apply(g)

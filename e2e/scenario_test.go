@@ -151,7 +151,7 @@ func (s *scenario) awaitEligible(group string, to *harness.Node) {
 // awaitSuccessors waits until all nodes know who is next in line for a group. Right after a move, the former holder is last.
 //
 // The status does not show claims, and successors claim a new address only after one lease. A failover before then can choose
-// any of them, so a test that expects a particular successor should give the group no other.
+// any of them, so a test that expects a particular successor should make that node the only one.
 func (s *scenario) awaitSuccessors(group string, line ...*harness.Node) {
 	s.Helper()
 	isNamed := func(name string, n *harness.Node) bool { return name == n.Name }

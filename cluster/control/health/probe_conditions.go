@@ -26,7 +26,7 @@ type probeConditions struct {
 	connectedSince map[string]promise.Instant // by node that has a lease and exchanges reports with this one
 }
 
-// update records this node's new report, the groups that it is serving, and the current reports of all nodes.
+// update records this node's new report, the groups that this node is serving, and the current reports of all nodes.
 func (c *probeConditions) update(cluster Cluster, own Report, served []string, reports map[string]Report) {
 	now := cluster.Now
 	before := *c

@@ -45,7 +45,7 @@ type ReporterOptions struct {
 	Peers   Sender
 	Host    Host
 	Links   Links
-	// Serves reports whether the fence passes a virtual IP right now.
+	// Serves reports whether the fence passes a virtual IP, or will once a pending transaction has completed.
 	Serves func(netip.Addr) bool
 	// Compose returns a report with the status of the node's components. The Reporter adds the rest.
 	Compose func() Report
@@ -250,8 +250,8 @@ func (r *Reporter) blackholed(cluster Cluster, own Report) map[string]Blackhole 
 	return entries
 }
 
-// servedGroups returns the groups in own.Holds of which the fence passes at least one address. Holds alone is no proof of that,
-// because it is not updated while the node waits for a firewall reload.
+// servedGroups returns the held groups that have at least one address passing the fence. own.Holds can be stale, because
+// the reconciler may be waiting for a firewall reload.
 func (r *Reporter) servedGroups(view *state.State, own Report) (served []string) {
 	isServed := func(a state.Address) bool { return r.opts.Serves(a.Prefix.Addr()) }
 	for name := range own.Holds {
