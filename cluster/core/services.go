@@ -56,6 +56,7 @@ type Raft interface {
 	Barrier(timeout time.Duration) error
 	Servers() map[string]state.Role
 	Reaches(peer string) bool
+	SharesLog(peer string) bool
 	Transfer(ctx context.Context, voter string) error
 }
 

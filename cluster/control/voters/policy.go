@@ -28,7 +28,7 @@ type Member struct {
 	// CutOff is set if the member gets no lease. Typically a firewall drops the datagrams to that member, whose own datagrams and
 	// connections make it look alive. It cannot grant a lease to another node either.
 	CutOff bool
-	Ready  bool // live, not cut off, caught up, past its startup wait, and reachable from the leader
+	Ready  bool // live, neither stopping nor cut off, caught up, past its startup wait, and reachable from the leader
 	Dead   bool // down for long enough to be replaced
 }
 

@@ -20,6 +20,7 @@ type Raft interface {
 	NewestConfig() uint64
 	Servers() map[string]state.Role
 	Reaches(peer string) bool
+	SharesLog(peer string) bool
 }
 
 // Configuration changes Raft's configuration, like [membership.Configuration]. It refuses a change that is unsafe.
@@ -124,6 +125,14 @@ func (s *Selection) isReachable(cluster health.Cluster, name string) bool {
 	return cluster.IsCurrent(name) && s.Raft.Reaches(name)
 }
 
+// isCaughtUp reports whether a member has applied the leader's log up to the newest configuration. After a rollback of the
+// leader, a member may have applied another log instead. That member is then ahead of the leader, or rejects its entries.
+func (s *Selection) isCaughtUp(cluster health.Cluster, name string) bool {
+	applied := cluster.Report(name).Applied
+	followsLeader := applied <= cluster.State.Index && s.Raft.SharesLog(name)
+	return followsLeader && applied >= cluster.State.Voters.Index
+}
+
 // isPastStartupWait reports whether the registered daemon of a live member has reported the end of its startup wait.
 func isPastStartupWait(cluster health.Cluster, name string) bool {
 	report := cluster.Report(name)
@@ -215,8 +224,9 @@ func (s *Selection) members(cluster health.Cluster, servers map[string]state.Rol
 			// A node that is being removed or replaced is not registered as running, but it follows the log until its removal.
 			m.Live = m.Live || (node.Leaving && s.isReachable(cluster, name))
 		}
-		isCaughtUp := report.Applied >= view.Voters.Index
-		m.Ready = node.Live() && !m.CutOff && isCaughtUp && isPastStartupWait(cluster, name) && s.isReachable(cluster, name)
+		staysUp := node.Live() && !report.Stopping // A promotion could make the quorum depend on a daemon that is about to exit.
+		m.Ready = staysUp && !m.CutOff && s.isCaughtUp(cluster, name) && isPastStartupWait(cluster, name) &&
+			s.isReachable(cluster, name)
 		since, absent := s.absentSince[name]
 		m.Dead = absent && cluster.Now.Sub(since) >= view.Voting.ReplaceDelay()
 		members = append(members, m)

@@ -24,6 +24,9 @@ func TestSelection(t *testing.T) {
 		learners string
 		delayed  bool   // the delay between changes is not over
 		lags     string // a node that has not caught up
+		diverged string // a node that rejects the leader's entries
+		ahead    string // a node that has applied more entries than the leader
+		stopping string // a node whose daemon is stopping
 		waits    string // a node in its startup wait
 		dead     string // a node that is not running
 		noLease  string // the nodes that report no lease
@@ -42,6 +45,9 @@ func TestSelection(t *testing.T) {
 		},
 		{name: "no promotion during the delay", members: "ab", voters: "a", learners: "b", delayed: true},
 		{name: "a lagging learner is not promoted", members: "ab", voters: "a", learners: "b", lags: "b"},
+		{name: "a learner with a diverged log is not promoted", members: "ab", voters: "a", learners: "b", diverged: "b"},
+		{name: "a learner that is ahead is not promoted", members: "ab", voters: "a", learners: "b", ahead: "b"},
+		{name: "a stopping learner is not promoted", members: "ab", voters: "a", learners: "b", stopping: "b"},
 		{name: "a learner is not promoted during its startup wait", members: "ab", voters: "a", learners: "b", waits: "b"},
 		{name: "no promotion during the startup wait of a voter", members: "abc", voters: "ab", learners: "c", waits: "b"},
 		{name: "a learner without a lease is not promoted", members: "ab", voters: "a", learners: "b", noLease: "b"},
@@ -101,12 +107,17 @@ func TestSelection(t *testing.T) {
 			s.Log = slog.New(recordingLogger{slog.DiscardHandler, &lines})
 			for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
 				applied := view.Voters.Index
-				if name == c.lags {
+				switch name {
+				case c.lags:
 					applied--
+				case c.ahead:
+					applied = view.Index + 1
 				}
 				report := health.Report{Applied: applied, StartupWait: name == c.waits, NoLease: strings.Contains(c.noLease, name)}
+				report.Stopping = name == c.stopping
 				parttest.Deliver(t, s.Health, name, report)
 			}
+			s.Raft = replicatedRaft{Raft: s.Raft, except: c.diverged}
 			s.Configuration = fakeConfiguration{isDelayed: c.delayed}
 			roles := map[string]state.Role{}
 			for _, name := range c.voters {
@@ -125,6 +136,14 @@ func TestSelection(t *testing.T) {
 		})
 	}
 }
+
+// replicatedRaft says that all peers but one share the leader's log.
+type replicatedRaft struct {
+	Raft
+	except string
+}
+
+func (r replicatedRaft) SharesLog(peer string) bool { return peer != r.except }
 
 // fakeConfiguration only says whether the voters may change.
 type fakeConfiguration struct {

@@ -60,6 +60,21 @@ func TestLaggingVoterDelaysAChangeOnlyBriefly(t *testing.T) {
 	})
 }
 
+// A learner that responds to heartbeats has not necessarily accepted any entry.
+func TestLearnerSharesTheLogOnlyAfterStoringEntries(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, _, _ := threeVoters(t)
+		d := newPeer(t, "d", false)
+		d.wrapLogs = func(s raft.LogStore) raft.LogStore { return slowLogs{s, 2 * heartbeatTimeout} }
+		d.restart()
+		a.asLeader(func() error { return a.AddLearner("d", d.address) })
+		time.Sleep(heartbeatTimeout)
+		diff(t, "reaches d", true, a.Reaches("d"))
+		diff(t, "d shares the log while it is still writing", false, a.SharesLog("d"))
+		poll.Until(t, "d shares the log", func() bool { return a.SharesLog("d") })
+	})
+}
+
 func TestDeadLearnerIsNotPromoted(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		a, _, _ := threeVoters(t)

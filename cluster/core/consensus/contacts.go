@@ -21,6 +21,7 @@ type contact struct {
 	respondedAt  time.Time  // when the latest response arrived
 	isFailing    bool       // the last request got no response
 	acknowledged uint64     // the index of the last entry that the peer has acknowledged
+	entryTerm    uint64     // the term of that entry
 	isAppending  bool       // the peer has not acknowledged the latest append
 	transferTerm uint64     // the last term in which this node began to transfer its leadership to the peer
 	responded    loop.Topic // notified on each response
@@ -57,14 +58,22 @@ func (c *contacts) recordAppending(id raft.ServerID) {
 	c.peer(id).isAppending = true
 }
 
-// recordAcknowledged records that a peer has the leader's log up to an index.
-func (c *contacts) recordAcknowledged(id raft.ServerID, index uint64) {
+// recordAcknowledged records that a peer has the leader's log up to the entry with the given index and term.
+func (c *contacts) recordAcknowledged(id raft.ServerID, index, term uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peer(id)
 	p.acknowledged = index
+	p.entryTerm = term
 	p.isAppending = false
 	p.responded.Notify()
+}
+
+// acknowledgedTerm returns the term of the last entry that a peer has acknowledged, or zero.
+func (c *contacts) acknowledgedTerm(id raft.ServerID) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.peer(id).entryTerm
 }
 
 // beginTransfer records a leadership transfer to a peer, given the leader's term and last index. It returns false if an earlier

@@ -7,7 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ErrDiverged reports that this node's log and the leader's have different entries with the same index and term.
+// ErrDiverged reports that this node's log and the leader's have different entries with the same index and term,
+// or that the leader's log lacks an entry that this node has applied.
 //
 // Raft considers that impossible, but it happens when a voter forgets its vote, for example after a restore from a
 // backup, and helps to elect a second leader in one term. Followers therefore compare checksums too. An entry's

@@ -428,6 +428,12 @@ func (n *Node) Transfer(ctx context.Context, voter string) error {
 // Reaches reports whether the last request that this node sent to a peer as its leader got a response.
 func (n *Node) Reaches(peer string) bool { return n.transport.contacts.reachable(raft.ServerID(peer)) }
 
+// SharesLog reports whether a peer has acknowledged an entry of the current term. The peer has then found no difference
+// between the two logs up to that entry (Raft paper, section 5.3). The result is meaningful only on the leader.
+func (n *Node) SharesLog(peer string) bool {
+	return n.transport.contacts.acknowledgedTerm(raft.ServerID(peer)) == n.Term()
+}
+
 // PeerStarted records a peer's current incarnation, and closes the connections to its previous one.
 func (n *Node) PeerStarted(peer, incarnation string) { n.transport.dialer.process(peer, incarnation) }
 

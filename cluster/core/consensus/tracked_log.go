@@ -196,13 +196,20 @@ func (l *trackedLog) proofFor(args *raft.AppendEntriesRequest) proof {
 	return p
 }
 
-// firstDivergence returns the first index at which an incoming append differs from this log in content only, or zero.
-func (l *trackedLog) firstDivergence(args *raft.AppendEntriesRequest) uint64 {
-	if l.at(args.PrevLogEntry).divergesFrom(args.PrevLogTerm, proofOf(args).prevChecksum) {
+// firstDivergence returns the first index at which an incoming append differs from this log in a way that Raft may not
+// notice, or zero. applied is the index of the last entry that this node has applied.
+func (l *trackedLog) firstDivergence(args *raft.AppendEntriesRequest, applied uint64) uint64 {
+	appliedTerm := l.at(applied).term // zero if this node knows that entry only from a snapshot
+	diverges := func(index, term, checksum uint64) bool {
+		// Terms never decrease along a log, so this comparison also covers the entries that have been compacted.
+		replacesApplied := index <= applied && appliedTerm != 0 && term > appliedTerm
+		return replacesApplied || l.at(index).divergesFrom(term, checksum)
+	}
+	if diverges(args.PrevLogEntry, args.PrevLogTerm, proofOf(args).prevChecksum) {
 		return args.PrevLogEntry
 	}
 	for _, entry := range args.Entries {
-		if l.at(entry.Index).divergesFrom(entry.Term, checksumOf(entry)) {
+		if diverges(entry.Index, entry.Term, checksumOf(entry)) {
 			return entry.Index
 		}
 	}

@@ -167,3 +167,21 @@ func TestAppliedEntriesAreNotReplaced(t *testing.T) {
 	}
 	diff(t, "last entry", 3, c.last().index)
 }
+
+// This node has applied four of five entries of term 2, and has compacted three.
+func TestDivergenceFromAppliedEntries(t *testing.T) {
+	const applied = 4
+	c := logWith(t, entries(1, 2, command, command, command, command, command))
+	check(t, c.deleteRange(1, 3, applied))
+	for name, tt := range map[string]struct {
+		args raft.AppendEntriesRequest
+		want uint64
+	}{
+		"repeated entries":           {raft.AppendEntriesRequest{Entries: entries(1, 2, command, command)}, 0},
+		"a compacted entry differs":  {raft.AppendEntriesRequest{Entries: entries(2, 3, command)}, 2},
+		"the previous entry differs": {raft.AppendEntriesRequest{PrevLogEntry: applied, PrevLogTerm: 3}, applied},
+		"an unapplied entry differs": {raft.AppendEntriesRequest{Entries: entries(applied+1, 3, command)}, 0},
+	} {
+		diff(t, name, tt.want, c.firstDivergence(&tt.args, applied))
+	}
+}

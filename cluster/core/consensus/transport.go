@@ -145,7 +145,8 @@ func (t *transport) sendAppend(
 	err := t.NetworkTransport.AppendEntries(id, dialTarget(id, target), &request, resp)
 	t.contacts.record(id, sentAt, err)
 	if err == nil && resp.Success && !isHeartbeat(args) {
-		t.contacts.recordAcknowledged(id, args.PrevLogEntry+uint64(len(args.Entries)))
+		last := args.PrevLogEntry + uint64(len(args.Entries))
+		t.contacts.recordAcknowledged(id, last, t.log.at(last).term)
 	}
 	return err
 }
@@ -291,7 +292,7 @@ func (t *transport) dispatch() {
 //
 // A leader repeats an append if the response was lost. Raft rejects one whose previous entry it has only in a snapshot,
 // and the leader then goes back further and sends the snapshot, without end. Applied entries are committed, so every leader
-// has the same ones and Raft need not compare them.
+// has the same ones and Raft need not compare them. The exception is a leader that was rolled back; see checkDivergence.
 func (t *transport) skipCompacted(command any) {
 	args, isAppend := command.(*raft.AppendEntriesRequest)
 	r := t.log.raft.Load()
@@ -436,7 +437,7 @@ func (t *transport) checkDivergence(args *raft.AppendEntriesRequest) error {
 	if r == nil || args.Term < r.CurrentTerm() {
 		return nil // Raft itself rejects a former leader
 	}
-	index := t.log.firstDivergence(args)
+	index := t.log.firstDivergence(args, r.AppliedIndex())
 	if index == 0 {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -520,4 +521,42 @@ func playBackupFromFormerMembership(t *testing.T, setup Setup) {
 		w.joinWith(h, w.token(leader))
 		w.Rejoined()
 	})
+}
+
+// The only voter is rolled back in a partition and leads alone. The learner has applied entries that the voter has lost, and
+// may have compacted them. The learner must notice that and rejoin. Promoting the learner before then would cost the quorum.
+func TestLearnerRejoinsAnOnlyVoterThatWasRolledBack(t *testing.T) {
+	for _, logBytes := range []int{0, 1 << 10} {
+		for _, lostCommands := range []int{10, 40} {
+			t.Run(fmt.Sprintf("log of %d bytes, %d lost commands", logBytes, lostCommands), func(t *testing.T) {
+				Play(t, Setup{Hosts: 2, Groups: 1, LogBytes: logBytes}, func(w *World) { rollBackOnlyVoter(w, lostCommands) })
+			})
+		}
+	}
+}
+
+func rollBackOnlyVoter(w *World, lostCommands int) {
+	voter := w.Leader()
+	learner := w.Hosts(voter)[0]
+	mustCall(voter, api.RoleRequest{Node: learner.Name, Role: "learner"})
+	mustCall(voter, api.DrainRequest{Node: learner.Name, On: true}) // The group has to return to the voter.
+	w.Sleep(5 * time.Second)
+	backup := voter.Snapshot()
+	for range lostCommands / 2 {
+		mustCall(voter, api.PauseRequest{On: true})
+		mustCall(voter, api.PauseRequest{On: false})
+		w.Sleep(time.Second)
+	}
+
+	repair := w.BlockTCP(learner)
+	voter.RollBack(backup)
+	w.Within(settleTimeout, voter.Name+" serves alone", func() bool { return voter.Holds("g1") })
+	mustCall(voter, api.RoleRequest{Node: learner.Name, Role: "auto"})
+	w.Sleep(3 * time.Second) // until the leader may change the voters
+	repair()
+	w.stays("g1", voter, 30*time.Second)
+	w.SameState()
+	if role := nodeStatus(voter, learner).Role; role != "voter" {
+		w.Fail("%s is still a %s", learner.Name, role)
+	}
 }
