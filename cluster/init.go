@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
@@ -52,11 +53,20 @@ func (n *Node) create(
 	n.mu.Lock()
 	address := n.options.ReachedAt().Addr()
 	n.mu.Unlock()
-	progress(fmt.Sprintf("creating cluster %s; other hosts must reach this one at %s", id.ClusterID, address))
+	progress(fmt.Sprintf("creating cluster %s; %s", id.ClusterID, addressAdvice(address)))
 	if err := m.WaitLease(ctx); err != nil {
 		return api.MemberResult{}, fmt.Errorf("the cluster was created, but this node has no lease yet: %w", err)
 	}
 	return api.MemberResult{Cluster: id.ClusterID, Node: m.Self.Node}, nil
+}
+
+// addressAdvice tells the operator what the first node's address means for the nodes that will join.
+func addressAdvice(address netip.Addr) string {
+	if address.IsLoopback() {
+		return fmt.Sprintf("other hosts cannot reach this one at %s, so set `listen` in the node file "+
+			"and restart vipd before you add a node", address)
+	}
+	return fmt.Sprintf("other hosts must reach this one at %s", address)
 }
 
 // initAgain handles `vipctl init` on a member. It changes nothing and succeeds, so that the command is idempotent. A

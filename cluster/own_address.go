@@ -36,10 +36,11 @@ type addressFollower struct {
 }
 
 // Find determines the address at startup: the configured one, or else the former one if the host still has it. Any
-// other address might be a virtual IP that the previous process left behind.
+// other address might be a virtual IP that the previous process left behind. A former loopback address is not kept,
+// because the host never loses it, and the node would stay unreachable after `listen` was removed from the node file.
 func (f *addressFollower) Find(configured, former netip.Addr) (netip.Addr, error) {
 	f.current = address{configured: configured.IsValid(), at: configured} // nothing else uses f yet
-	if !f.current.configured {
+	if !f.current.configured && !former.IsLoopback() {
 		f.current.at = former
 	}
 	if _, err := f.poll(); err != nil {

@@ -148,3 +148,29 @@ func TestJoinFromLoopback(t *testing.T) {
 		t.Errorf("join: got %v, want an error that names the key", err)
 	}
 }
+
+// A cluster on a loopback address works, but no other host can join it. init names the key, and removing that key is enough.
+func TestInitOnLoopback(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 1)
+	first, err := s.AddHost(s.Wait(), "first", harness.NodeOptions{Loopback: true})
+	s.Must(err)
+	var progress []string
+	client := api.NewClient(first.Socket, func(message string) { progress = append(progress, message) })
+	_, err = api.Call(s.Wait(), client, api.InitRequest{})
+	s.Must(err)
+	if !strings.Contains(strings.Join(progress, "\n"), "set `listen`") {
+		t.Errorf("init printed %q, want a message that names the key", progress)
+	}
+
+	s.Must(first.Terminate(s.Wait()))
+	s.addDefaultRoute(first)
+	s.useDefaultRouteAddress(first)
+	s.Must(first.Start(s.Wait()))
+	_, err = api.Call(s.Wait(), first.Client, api.InitRequest{}) // On a member, init only waits for the lease.
+	s.Must(err)
+	n, err := s.AddHost(s.Wait(), "newcomer", harness.NodeOptions{})
+	s.Must(err)
+	_, err = s.Join(s.Wait(), n, first)
+	s.Must(err)
+}

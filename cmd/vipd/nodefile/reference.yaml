@@ -13,7 +13,8 @@
 # The IPv4 or IPv6 address for cluster traffic, without a port. It must be one of the host's own addresses, never a
 # virtual IP. If the host has several networks, choose the most reliable one, ideally a bond. While the host does not
 # have the address, the daemon waits for it.
-# Default: the source address of the default route, preferring IPv4. The daemon follows it if it changes, as with DHCP.
+# Default: the source address of the default route, preferring IPv4. A member keeps that address as long as the host
+# has it, and then moves to the new one, as after a DHCP change.
 #listen: 10.9.0.1
 
 # The HOST or HOST:PORT at which other nodes reach this one if it is behind NAT, for example in a container with
