@@ -143,8 +143,9 @@ var table = []Definition{
 	{
 		Code: NoQuorum, Severity: Critical,
 		Message: "{node} has no quorum",
-		Remedy: "Start the voters that are down, or repair the network; `vipctl doctor` tests the connections. If " +
-			"a majority of the voters is lost for good, or is up but elects no leader, run `vipctl recover`.",
+		Remedy: "Start the voters that are down, or repair the network. To find a firewall that blocks vipd, run " +
+			"`vipctl doctor` on every host. If a majority of the voters is lost for good, or is up but elects no leader, " +
+			"run `vipctl recover`.",
 	},
 	{
 		Code: VRRPFallback, Severity: Warning,

@@ -78,8 +78,8 @@ normal lease applies again afterwards.
 If the daemon returns too late, or the host reboots, it starts normally.
 
 restart-hold is refused on a witness, on a node with fence: none, and on a node that runs a VRRP
-router, for a group with a vrrp section or with on_quorum_loss: vrrp. Only restart vipd there; it
-hands its groups over before it stops.`,
+router, for a group with a vrrp section or with on_quorum_loss: vrrp. On such a node, restart vipd
+without a hold. The daemon hands its groups over before it stops.`,
 		Example: "  vipctl restart-hold 20s && systemctl restart vipd",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
