@@ -217,13 +217,13 @@ func (d *decider) reassign(set []*state.Group, ranking []Candidate) {
 // nextHolder returns the node that should get a set from its holder, and whether that node is a successor that takes over
 // by itself. Such a successor may be suspect. Any other result is eligible, unless no node is.
 //
-// A holder that yields a group loses it to the first successor that is fit, without the leader. Choosing any other node
+// A group that its holder gives up goes to the first successor that is fit, without the leader. Choosing any other node
 // would move the group twice, which is worth it only if that successor is damped.
 func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) (next Candidate, isSuccessor bool) {
 	mayTakeOver := func(c Candidate) bool { return c.canPreempt() || (c.MayKeep && d.health[c.Node].Suspect != "") }
 	for _, g := range set {
 		a := d.state.Assignments[g.Name]
-		if !d.health[a.Holder].Yields(g.Name) {
+		if !d.givesUp(a.Holder, g) {
 			continue
 		}
 		for _, node := range a.Next {
@@ -237,6 +237,18 @@ func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) (next Cand
 		return Candidate{}, false
 	}
 	return ranking[0], false
+}
+
+// givesUp reports whether a holder lets its successors have a group without waiting for a new assignment. A holder that is
+// merely drained or excluded does wait.
+func (d *decider) givesUp(holder string, g *state.Group) bool {
+	node := d.state.Nodes[holder]
+	if node == nil {
+		return false
+	}
+	health := d.health[holder]
+	releasesAllGroups := health.Stopping || node.Leaving || node.IsWitness()
+	return releasesAllGroups || health.Yields(g.Name)
 }
 
 // reassignReason returns why a set needs a new holder.

@@ -83,6 +83,27 @@ func suspect(h *NodeHealth) { h.Suspect = "its report is overdue" }
 // unreported makes the node's health that of an earlier process.
 func unreported(h *NodeHealth) { h.Incarnation = "" }
 
+// A holder that releases all its groups does not wait for the leader, so a successor may have taken over, suspect or not.
+func TestDecideAfterARelease(t *testing.T) {
+	for name, release := range map[string]func(*cluster){
+		"stop":    func(c *cluster) { c.health["n1"] = NodeHealth{Incarnation: "rn1", Unfit: "it stopped", Stopping: true} },
+		"leave":   func(c *cluster) { c.Nodes["n1"].Leaving = true },
+		"witness": func(c *cluster) { c.Nodes["n1"].Wanted = state.Witness },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(3).group("web", "n1", priorities(110, 90, 100)).next("web", "n2", "n3")
+			release(c)
+			if got := Targets(c.State, c.health, []string{"web"})["web"]; got != "n2" {
+				t.Errorf("the group goes to %q, want the first successor, n2", got)
+			}
+			c.withHealth("n2", suspect)
+			if moves := Decide(c.State, c.health, 0, nil).Moves; len(moves) > 0 {
+				t.Errorf("moves = %+v, want none while the first successor is suspect", moves)
+			}
+		})
+	}
+}
+
 func TestDecide(t *testing.T) {
 	pending := func(h *NodeHealth) {
 		h.Unknown = map[string]string{"web": "it has not reported on interface bond0 yet"}

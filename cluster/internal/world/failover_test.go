@@ -105,6 +105,36 @@ func returnJustAfterAFailover(w *World, delay time.Duration) {
 	w.stays("g1", next, 5*time.Second)
 }
 
+// A leader that stops or leaves hands its groups over at once. If it has just missed the renewals of its successor, it must
+// not conclude that no node can hold them.
+func TestLeaderHandsOverToASuspectSuccessor(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		handOver func(*Host)
+	}{
+		{"stop", (*Host).Stop},
+		{"leave", func(h *Host) { mustCall(h, api.LeaveRequest{}) }},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			Play(t, pairWithWitness, func(w *World) {
+				witness := w.Host("c")
+				leader := w.awaitLeader(witness)
+				next := w.Hosts(leader, witness)[0]
+				w.Move("g1", leader)
+				w.Sleep(recoveryTime)
+
+				repair := w.CutDirection([]*Host{next}, []*Host{leader})
+				w.Sleep(3 * state.LAN.Renew)
+				repair()
+				done := w.inBackground(func() { tt.handOver(leader) })
+				w.awaitHolder("g1", next, failover)
+				w.stays("g1", next, 5*time.Second)
+				<-done
+			})
+		})
+	}
+}
+
 // However a standby fails, the holder keeps serving, and the group can still be moved.
 func TestStandbyFails(t *testing.T) {
 	need.Time(t)
