@@ -47,6 +47,7 @@ func (w *World) beginSchedule(seed uint64) {
 	w.holderFaults = 0
 	w.syscallLatency = time.Duration(seed%3) * 300 * time.Microsecond
 	w.mu.Unlock()
+	w.isRandomHookRepaired.Store(false)
 	w.note("schedule %d begins", seed)
 }
 
@@ -58,7 +59,7 @@ func (w *World) installRandomHooks() {
 		if !loop.Sleep(ctx, rand.N(1500*time.Millisecond)) {
 			return ctx.Err()
 		}
-		if rand.N(10) == 0 {
+		if rand.N(10) == 0 && !w.isRandomHookRepaired.Load() {
 			return errors.New("bad luck")
 		}
 		return nil
@@ -115,9 +116,10 @@ func (w *World) injectRandomFaults(seed uint64, o *operator) {
 	}
 }
 
-// recoverFromSchedule repairs the hosts. Every group must then get a holder, and every acknowledged command must be in
-// effect. It returns false if a rollback has lost one in the way that storage/README.md describes.
+// recoverFromSchedule repairs the hosts and their hook. Every group must then get a holder, and every acknowledged command
+// must be in effect. It returns false if a rollback has lost one in the way that storage/README.md describes.
 func (w *World) recoverFromSchedule(o *operator) bool {
+	w.isRandomHookRepaired.Store(true)
 	o.finish()
 	w.Settle()
 	if !o.check() {

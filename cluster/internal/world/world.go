@@ -26,6 +26,8 @@ type World struct {
 	journal    *journal
 	background sync.WaitGroup // goroutines that must end before the world does
 	scripts    sync.Map       // from path to Script
+	// isRandomHookRepaired keeps randomHook from failing while the cluster recovers from a random schedule.
+	isRandomHookRepaired atomic.Bool
 
 	mu          sync.Mutex // guards the network, the kernels and the following fields; held only briefly
 	network     *network
