@@ -441,6 +441,38 @@ func TestRestartProlongsAFailoverOnce(t *testing.T) {
 	})
 }
 
+// A restart also adds one lease if the failover is waiting for the end of a restart-hold. The holder has rebooted, so it cannot
+// use the grants that the restarted voter keeps for it.
+func TestRestartProlongsARestartHoldOnce(t *testing.T) {
+	const hold = 5 * time.Second
+	restartBeforeTheHoldEnds := func(w *World) {
+		_, holder, third := roles(w)
+		endsAt := time.Now().Add(hold)
+		restartHold(w, holder, hold)
+		w.Sleep(hold / 4)
+		holder.PowerOff()
+		holder.Start()
+		w.Sleep(time.Until(endsAt) - 2*state.LAN.Lease)
+		third.Stop()
+		w.Sleep(time.Until(endsAt) - state.LAN.Renew)
+		third.Start()
+	}
+	t.Run("one lease is accepted", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			restartBeforeTheHoldEnds(w)
+			w.Within(failover, "g1 is served", func() bool { return w.Holder("g1") != nil })
+		})
+	})
+	t.Run("more is reported", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			restartBeforeTheHoldEnds(w)
+			w.setBlackout()
+			w.Sleep(state.LAN.Lease)
+			w.expectReport("has been down for", state.LAN.Lease/2)
+		})
+	})
+}
+
 // A restart during a planned move adds nothing.
 func TestRestartDoesNotProlongAMove(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {

@@ -244,11 +244,20 @@ func (w *World) excuseReturningVoter(formerVoters []string) {
 	w.allowFailover()
 }
 
-// isFailingOverSince reports whether a failover that was due after a time is still incomplete.
+// isFailingOverSince reports whether a failover that was due after a time is still incomplete. If a host has crashed during
+// its restart-hold, the failover is due when the hold ends.
 func (w *World) isFailingOverSince(since time.Time) bool {
 	dueAt := w.history.leasesExpireAt
+	if dueAt.After(time.Now()) {
+		return true
+	}
+	for _, h := range w.hosts {
+		if h.faults.crashedAt.After(h.faults.restartHold.from) {
+			dueAt = latest(dueAt, w.restartHoldEnd(h))
+		}
+	}
 	isDown := func(ip netip.Addr) bool { return w.history.view.GroupOf(ip) != nil && w.serverOf(ip) == nil }
-	return dueAt.After(time.Now()) || (dueAt.After(since) && slices.ContainsFunc(w.addresses(), isDown))
+	return dueAt.After(since) && slices.ContainsFunc(w.addresses(), isDown)
 }
 
 // isUndisturbed reports whether all hosts are up and connected to each other.
