@@ -240,10 +240,10 @@ func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) (next Cand
 }
 
 // givesUp reports whether a holder lets its successors have a group without waiting for a new assignment. A holder that is
-// merely drained or excluded does wait.
+// merely drained or excluded does wait. So does every holder during a pause, when no successor claims a group.
 func (d *decider) givesUp(holder string, g *state.Group) bool {
 	node := d.state.Nodes[holder]
-	if node == nil {
+	if node == nil || d.state.Paused != nil {
 		return false
 	}
 	health := d.health[holder]

@@ -26,6 +26,8 @@ func TestPaused(t *testing.T) {
 	drained.Nodes["n1"].Drained = true
 	leaving := newCluster(2).paused().group("web", "n1")
 	leaving.Nodes["n1"].Leaving = true
+	suspectSuccessor := newCluster(3).paused().group("web", "n1").next("web", "n2", "n3").withHealth("n2", suspect)
+	suspectSuccessor.Nodes["n1"].Leaving = true
 	for _, tt := range []struct {
 		name string
 		in   *cluster
@@ -54,6 +56,7 @@ func TestPaused(t *testing.T) {
 			newCluster(2).paused().group("a", "n1", together("s")).group("b", "", together("s"), onlyOn("n2")), ""},
 		{"a drained node gives up its groups", drained, "web>n2 n1 is drained"},
 		{"a leaving node gives up its groups", leaving, "web>n2 n1 is leaving the cluster"},
+		{"a suspect successor is not awaited", suspectSuccessor, "web>n3 n1 is leaving the cluster"},
 		{"a partly unassigned set stays as it is",
 			newCluster(2).paused().group("a", "n1", together("s")).group("b", "", together("s")).last("b", "n3"), ""},
 		{"balance is suspended",

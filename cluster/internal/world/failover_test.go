@@ -135,6 +135,27 @@ func TestLeaderHandsOverToASuspectSuccessor(t *testing.T) {
 	}
 }
 
+// No successor takes over by itself during a pause, so the leader must not wait for one when the holder is removed.
+func TestLeaderSkipsASuspectSuccessorDuringPause(t *testing.T) {
+	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+		leader, holder, _ := roles(w)
+		successor := w.Hosts(leader, holder)[0]
+		g := groupsOf(w.setup)[0]
+		g.Priorities = map[string]int{holder.Name: 200, successor.Name: 150}
+		w.apply(leader, g)
+		w.Sleep(recoveryTime)
+
+		mustCall(leader, api.PauseRequest{On: true})
+		restartHold(w, successor, 20*time.Second) // The hold keeps the leader from declaring the successor failed.
+		successor.Kill()
+		w.Sleep(3 * state.LAN.Renew)
+		done := w.inBackground(func() { try(leader, api.RemoveRequest{Node: holder.Name, Force: true}) })
+		w.Within(failover, "g1 leaves its holder", func() bool { return !holder.Holds("g1") })
+		w.HeldWithin(failover)
+		<-done
+	})
+}
+
 // However a standby fails, the holder keeps serving, and the group can still be moved.
 func TestStandbyFails(t *testing.T) {
 	need.Time(t)
