@@ -62,7 +62,12 @@ func (s *Server) CheckLeave() error {
 	if err != nil {
 		return err
 	}
-	return s.handlerFor(running).refuseOutage(running.Self.Node, status.Removal)
+	h := s.handlerFor(running)
+	if err := h.refuseOutage(running.Self.Node, status.Removal); err != nil {
+		return err
+	}
+	// A node that leaves first releases its groups, like one that stops.
+	return h.refuseStopDuringPause(running.Self.Node)
 }
 
 // refuseOutage returns an error if a group that has a holder now would not be served after the loss of a node.

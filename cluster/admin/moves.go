@@ -225,6 +225,12 @@ func (h handler) checkMayStop(node string) error {
 	if err := h.refuseOutage(node, status.Drain); err != nil {
 		return err
 	}
+	return h.refuseStopDuringPause(node)
+}
+
+// refuseStopDuringPause returns an error if a node holds groups while failover is paused. No node would take them over
+// when that node stops.
+func (h handler) refuseStopDuringPause(node string) error {
 	view := h.Replica.View()
 	if groups := view.AssignedTo(node); view.Paused != nil && len(groups) > 0 {
 		return fmt.Errorf("without %s, %s would be down, because automatic failover is paused; "+
