@@ -473,10 +473,9 @@ func TestRestartProlongsARestartHoldOnce(t *testing.T) {
 	})
 }
 
-// A restart during a planned move adds nothing.
+// A restart during a planned move adds nothing, even if a host that is not in line has crashed during its restart-hold.
 func TestRestartDoesNotProlongAMove(t *testing.T) {
-	Play(t, threeHosts, func(w *World) {
-		leader, _, third := roles(w)
+	restartDuringMove := func(w *World, leader, third *Host) {
 		finish := useBlockingPrepare(w)
 		w.inBackground(func() { try(leader, api.MoveRequest{Group: "g1", Node: leader.Name}) })
 		w.Within(time.Second, "g1 goes down", func() bool { return w.Holder("g1") == nil })
@@ -486,6 +485,25 @@ func TestRestartDoesNotProlongAMove(t *testing.T) {
 		w.Sleep(state.LAN.Renew)
 		finish()
 		w.expectReport("has been down for", handoverTime+2*checkInterval)
+	}
+	t.Run("without a restart-hold", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			leader, _, third := roles(w)
+			restartDuringMove(w, leader, third)
+		})
+	})
+	t.Run("during the restart-hold of a bystander", func(t *testing.T) {
+		Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+			leader, holder, third := roles(w)
+			bystander := w.Hosts(leader, holder, third)[0]
+			mustCall(leader, api.DrainRequest{Node: bystander.Name, On: true})
+			w.Sleep(recoveryTime)
+			restartHold(w, bystander, time.Minute)
+			bystander.Kill()
+			bystander.Start()
+			w.Sleep(recoveryTime)
+			restartDuringMove(w, leader, third)
+		})
 	})
 }
 

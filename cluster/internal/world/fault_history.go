@@ -244,20 +244,27 @@ func (w *World) excuseReturningVoter(formerVoters []string) {
 	w.allowFailover()
 }
 
-// isFailingOverSince reports whether a failover that was due after a time is still incomplete. If a host has crashed during
-// its restart-hold, the failover is due when the hold ends.
+// isFailingOverSince reports whether a failover that was due after a time is still incomplete.
 func (w *World) isFailingOverSince(since time.Time) bool {
-	dueAt := w.history.leasesExpireAt
-	if dueAt.After(time.Now()) {
+	if w.history.leasesExpireAt.After(time.Now()) {
 		return true
 	}
+	return slices.ContainsFunc(w.addresses(), func(ip netip.Addr) bool {
+		isDown := w.history.view.GroupOf(ip) != nil && w.serverOf(ip) == nil
+		return isDown && w.failoverDueAt(w.groupHistory(ip)).After(since)
+	})
+}
+
+// failoverDueAt returns when the latest failover of a group is due. If its holder or the next in line has crashed during a
+// restart-hold, that is when the hold ends.
+func (w *World) failoverDueAt(g *groupHistory) time.Time {
+	dueAt := w.history.leasesExpireAt
 	for _, h := range w.hosts {
 		if h.faults.crashedAt.After(h.faults.restartHold.from) {
-			dueAt = latest(dueAt, w.restartHoldEnd(h))
+			dueAt = latest(dueAt, w.restartHoldExcuse(h, g).until)
 		}
 	}
-	isDown := func(ip netip.Addr) bool { return w.history.view.GroupOf(ip) != nil && w.serverOf(ip) == nil }
-	return dueAt.After(since) && slices.ContainsFunc(w.addresses(), isDown)
+	return dueAt
 }
 
 // isUndisturbed reports whether all hosts are up and connected to each other.
