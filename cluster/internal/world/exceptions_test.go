@@ -473,7 +473,8 @@ func TestRestartProlongsARestartHoldOnce(t *testing.T) {
 	})
 }
 
-// A restart during a planned move adds nothing, even if a host that is not in line has crashed during its restart-hold.
+// A restart during a planned move excuses no downtime, even if a host that is not in line has crashed during its
+// restart-hold.
 func TestRestartDoesNotProlongAMove(t *testing.T) {
 	restartDuringMove := func(w *World, leader, third *Host) {
 		finish := useBlockingPrepare(w)
@@ -518,6 +519,42 @@ func TestSuspensionRestartsStartupWaitOnce(t *testing.T) {
 		w.Sleep(time.Second)
 		resume()
 		w.expectExcusedForOneLease(voter)
+	})
+}
+
+// A restarted daemon continues the startup wait of its predecessor. A suspension then starts that wait again, although the
+// restart-hold that made it long has ended.
+func TestRestartKeepsTheLengthOfStartupWait(t *testing.T) {
+	const hold = 5 * time.Second
+	interruptTheWait := func(w *World) {
+		_, holder, voter := roles(w)
+		voter.PowerOff()
+		w.Sleep(recoveryTime)
+		restartHold(w, holder, hold)
+		w.Sleep(hold - 2*state.LAN.Lease)
+		voter.Start()
+		w.Sleep(3 * state.LAN.Lease)
+		crashAndRestart(voter)
+		w.Sleep(state.LAN.Lease)
+		resume := voter.Suspend()
+		w.Sleep(time.Second)
+		resume()
+		holder.PowerOff()
+	}
+	t.Run("the length of the hold is accepted", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			interruptTheWait(w)
+			w.Sleep(hold)
+			w.Within(failover, "g1 is served", func() bool { return w.Holder("g1") != nil })
+		})
+	})
+	t.Run("more is reported", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			interruptTheWait(w)
+			w.setBlackout()
+			w.Sleep(hold)
+			w.expectReport("has been down for", 2*state.LAN.Lease)
+		})
 	})
 }
 

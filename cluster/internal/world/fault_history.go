@@ -244,7 +244,7 @@ func (w *World) excuseReturningVoter(formerVoters []string) {
 	w.allowFailover()
 }
 
-// isFailingOverSince reports whether a failover that was due after a time is still incomplete.
+// isFailingOverSince reports whether a failover is in progress, or a group is still down whose failover was due after since.
 func (w *World) isFailingOverSince(since time.Time) bool {
 	if w.history.leasesExpireAt.After(time.Now()) {
 		return true
@@ -256,7 +256,7 @@ func (w *World) isFailingOverSince(since time.Time) bool {
 }
 
 // failoverDueAt returns when the latest failover of a group is due. If its holder or the next in line has crashed during a
-// restart-hold, that is when the hold ends.
+// restart-hold, the failover is not due before the end of that hold.
 func (w *World) failoverDueAt(g *groupHistory) time.Time {
 	dueAt := w.history.leasesExpireAt
 	for _, h := range w.hosts {
@@ -468,10 +468,12 @@ func (h *Host) sampleClocks(now time.Time) {
 }
 
 // sampleStartupWait records how long a voter may wait. It decides that when it has registered, from its disk and the log.
-// A suspension during the wait starts it again, with the same length.
+// A suspension during the wait starts it again, with the same length. A restarted daemon continues the wait, and only one
+// that starts without the saved grants decides anew.
 func (h *Host) sampleStartupWait(status memberStatus) {
 	history := &h.faults
-	if history.amnesiaAt.After(history.waitsUntil) || history.startedAt.After(history.sampledAt) {
+	startsWithoutGrants := history.startedAt.After(history.sampledAt) && !history.amnesiaAt.Before(history.startedAt)
+	if startsWithoutGrants || history.amnesiaAt.After(history.waitsUntil) {
 		history.waitsFor = 0
 	}
 	isDeciding := time.Since(latest(history.unregisteredAt, history.amnesiaAt)) <= 2*statusInterval
