@@ -240,7 +240,7 @@ func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) (next Cand
 }
 
 // givesUp reports whether a holder lets its successors have a group without waiting for a new assignment. A holder that is
-// merely drained or excluded does wait. So does every holder during a pause, when no successor claims a group.
+// merely drained or excluded does wait. During a pause no holder gives a group up, because no successor claims one.
 func (d *decider) givesUp(holder string, g *state.Group) bool {
 	node := d.state.Nodes[holder]
 	if node == nil || d.state.Paused != nil {
