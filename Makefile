@@ -124,15 +124,16 @@ test-schedules: simulator
 # Each probe needs a fifth of a core, so more scenarios would starve keepalived and the kernel on a 2-core machine.
 E2E := VIPD_BIN=$(CURDIR)/bin $(TEST) -count=1
 
-# These tests time planned moves of an IPv6 address, so they run alone. Linux finishes adding such an address in a worker
-# of ordinary priority, and the real-time processes of parallel scenarios can starve that worker for 100 ms.
-IPV6_MOVES := ^Test(Planned|Checks|Together)$$
+# These tests run alone, because they need a task of ordinary priority to be on time, and the real-time processes of
+# parallel scenarios can starve such a task for 200 ms. The first three time planned moves of an IPv6 address, which Linux
+# finishes adding in a worker. In the last, vipd's helper process must remove an address before the successor adds it.
+RUN_ALONE := ^Test(Planned|Checks|Together|FlushedFirewall)$$
 
 # The packages that take longest start first.
 test-e2e: package ## test whole clusters in network namespaces and virtual machines
 	@.ci/setup test
-	$(E2E) -run '$(IPV6_MOVES)' -parallel 1 ./e2e
-	$(E2E) -skip '^TestLong|$(IPV6_MOVES)' -p 3 -parallel 3 ./e2e ./e2e/systemd ./e2e/vrrp ./e2e/kernel ./e2e/...
+	$(E2E) -run '$(RUN_ALONE)' -parallel 1 ./e2e
+	$(E2E) -skip '^TestLong|$(RUN_ALONE)' -p 3 -parallel 3 ./e2e ./e2e/systemd ./e2e/vrrp ./e2e/kernel ./e2e/...
 
 test-release: ## test installation, upgrade, downgrade and removal on systemd hosts (needs root; part of test-long)
 	@.ci/setup long

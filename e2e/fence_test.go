@@ -127,6 +127,9 @@ func TestPortForwardingEndsWithTheLease(t *testing.T) {
 var daemonFailures = []fault{faultNamed("kill -9"), faultNamed("suspended")}
 
 // A firewall reload costs a healthy holder nothing, and does not let a failed one keep its addresses.
+//
+// The second part assumes, as docs/design.md does, that the helper process gets a CPU within an eighth of a lease. The
+// Makefile therefore lists this test in RUN_ALONE.
 func TestFlushedFirewall(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)

@@ -25,7 +25,7 @@ const (
 	// failoverLimit bounds the downtime when a holder fails.
 	failoverLimit = 1500 * time.Millisecond
 	// plannedLimit bounds the downtime of a planned move. A move that waited for the next lease renewal would often exceed it.
-	// A test that applies this limit to an IPv6 address must be listed in the Makefile's IPV6_MOVES.
+	// A test that applies this limit to an IPv6 address must be listed in the Makefile's RUN_ALONE.
 	plannedLimit = 100 * time.Millisecond
 )
 
