@@ -220,6 +220,14 @@ func (d *decider) reassign(set []*state.Group, ranking []Candidate) {
 // A group that its holder gives up goes to the first successor that is fit, without the leader. Choosing any other node
 // would move the group twice, which is worth it only if that successor is damped.
 func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) (next Candidate, isSuccessor bool) {
+	if len(ranking) == 0 {
+		return Candidate{}, false
+	}
+	// During a pause no successor takes over by itself, so an eligible node need not wait for a suspect one. Without an
+	// eligible node, the suspect successor is still the best choice, because the pause would keep an unassigned set down.
+	if d.state.Paused != nil && ranking[0].Eligible {
+		return ranking[0], false
+	}
 	mayTakeOver := func(c Candidate) bool { return c.canPreempt() || (c.MayKeep && d.health[c.Node].Suspect != "") }
 	for _, g := range set {
 		a := d.state.Assignments[g.Name]
@@ -233,17 +241,14 @@ func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) (next Cand
 			}
 		}
 	}
-	if len(ranking) == 0 {
-		return Candidate{}, false
-	}
 	return ranking[0], false
 }
 
 // givesUp reports whether a holder lets its successors have a group without waiting for a new assignment. A holder that is
-// merely drained or excluded does wait. During a pause no holder gives a group up, because no successor claims one.
+// merely drained or excluded does wait.
 func (d *decider) givesUp(holder string, g *state.Group) bool {
 	node := d.state.Nodes[holder]
-	if node == nil || d.state.Paused != nil {
+	if node == nil {
 		return false
 	}
 	health := d.health[holder]
@@ -378,14 +383,14 @@ func (d *decider) delayPreemption(g *state.Group, node string) bool {
 }
 
 // isFrozen reports whether `vipctl pause` keeps a set in place. Explicit requests still take effect during a pause: new
-// groups are placed, and drained or leaving nodes give up their groups.
+// groups are placed, and nodes that are drained, leave or become witnesses give up their groups.
 func (d *decider) isFrozen(set []*state.Group) bool {
 	if d.state.Paused == nil {
 		return false
 	}
 	for _, g := range set {
 		holder := d.state.Nodes[d.state.Assignments[g.Name].Holder]
-		if holder.Live() && (holder.Drained || holder.Leaving) {
+		if holder.Live() && (holder.Drained || holder.Leaving || holder.IsWitness()) {
 			return false
 		}
 	}

@@ -28,6 +28,10 @@ func TestPaused(t *testing.T) {
 	leaving.Nodes["n1"].Leaving = true
 	suspectSuccessor := newCluster(3).paused().group("web", "n1").next("web", "n2", "n3").withHealth("n2", suspect)
 	suspectSuccessor.Nodes["n1"].Leaving = true
+	onlySuccessorIsSuspect := newCluster(2).paused().group("web", "n1").next("web", "n2").withHealth("n2", suspect)
+	onlySuccessorIsSuspect.Nodes["n1"].Leaving = true
+	witness := newCluster(2).paused().group("web", "n1")
+	witness.Nodes["n1"].Wanted = state.Witness
 	for _, tt := range []struct {
 		name string
 		in   *cluster
@@ -57,6 +61,8 @@ func TestPaused(t *testing.T) {
 		{"a drained node gives up its groups", drained, "web>n2 n1 is drained"},
 		{"a leaving node gives up its groups", leaving, "web>n2 n1 is leaving the cluster"},
 		{"a suspect successor is not awaited", suspectSuccessor, "web>n3 n1 is leaving the cluster"},
+		{"a suspect successor is awaited if no other node is eligible", onlySuccessorIsSuspect, ""},
+		{"a new witness gives up its groups", witness, "web>n2 n1 is a witness"},
 		{"a partly unassigned set stays as it is",
 			newCluster(2).paused().group("a", "n1", together("s")).group("b", "", together("s")).last("b", "n3"), ""},
 		{"balance is suspended",

@@ -156,6 +156,27 @@ func TestLeaderSkipsASuspectSuccessorDuringPause(t *testing.T) {
 	})
 }
 
+// If the only node that can take over from a removed holder hangs briefly during a pause, that node still gets the group.
+func TestLeaderAwaitsTheOnlySuccessorDuringPause(t *testing.T) {
+	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+		leader, holder, _ := roles(w)
+		successor := w.Hosts(leader, holder)[0]
+		g := groupsOf(w.setup)[0]
+		g.Nodes = []string{holder.Name, successor.Name}
+		w.apply(leader, g)
+		w.Sleep(recoveryTime)
+
+		mustCall(leader, api.PauseRequest{On: true})
+		successor.Halt()
+		w.Sleep(3 * state.LAN.Renew)
+		done := w.inBackground(func() { try(leader, api.RemoveRequest{Node: holder.Name, Force: true}) })
+		w.Sleep(state.LAN.Renew / 2)
+		successor.Continue()
+		w.Within(failover, "the successor serves g1", func() bool { return successor.Holds("g1") })
+		<-done
+	})
+}
+
 // However a standby fails, the holder keeps serving, and the group can still be moved.
 func TestStandbyFails(t *testing.T) {
 	need.Time(t)

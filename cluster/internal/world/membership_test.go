@@ -251,6 +251,16 @@ func TestHolderLeavesDuringPause(t *testing.T) {
 	})
 }
 
+// A pause does not keep a group on a holder that an operator has made a witness, which can no longer serve it.
+func TestHolderBecomesAWitnessDuringPause(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		leader, holder, _ := roles(w)
+		mustCall(leader, api.PauseRequest{On: true})
+		mustCall(leader, api.RoleRequest{Node: holder.Name, Role: "witness"})
+		w.Within(handoverTime, "another host serves g1", func() bool { return w.Holder("g1") != nil && !holder.Holds("g1") })
+	})
+}
+
 // One of two voters leaves, whether it is the leader or not. The remaining host keeps its group.
 func TestOneOfTwoVotersLeaves(t *testing.T) {
 	for _, leads := range []bool{true, false} {
