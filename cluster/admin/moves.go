@@ -10,7 +10,6 @@ import (
 	"unicode"
 
 	"vipd/cluster/api"
-	"vipd/cluster/condition"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status"
@@ -142,7 +141,7 @@ func expectedGenerations(view *state.State, g *state.Group) (groups []state.Expe
 func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
 	command := state.Command{Drain: &state.Drain{Node: r.Node, On: r.On}}
 	if r.DryRun {
-		return api.None{}, h.checkMayStop(r.Node)
+		return api.None{}, h.refuseOutage(r.Node, status.Stop)
 	}
 	if !r.On {
 		return api.None{}, h.Proposer.Commit(ctx, command)
@@ -218,23 +217,4 @@ func (h handler) agreeOnPause(view *state.State) bool {
 		}
 	}
 	return true
-}
-
-// checkMayStop returns an error if stopping a node without draining it would cause an outage.
-func (h handler) checkMayStop(node string) error {
-	if err := h.refuseOutage(node, status.Drain); err != nil {
-		return err
-	}
-	return h.refuseStopDuringPause(node)
-}
-
-// refuseStopDuringPause returns an error if a node holds groups while failover is paused. No node would take them over
-// when that node stops.
-func (h handler) refuseStopDuringPause(node string) error {
-	view := h.Replica.View()
-	if groups := view.AssignedTo(node); view.Paused != nil && len(groups) > 0 {
-		return fmt.Errorf("without %s, %s would be down, because automatic failover is paused; "+
-			"first run `vipctl drain %[1]s` or `vipctl resume`", node, condition.Enumerate(groups))
-	}
-	return nil
 }

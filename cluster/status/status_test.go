@@ -277,6 +277,13 @@ func TestNextListsOnlyNodesThatWouldHaveAQuorum(t *testing.T) {
 }
 
 func TestPlannedLosses(t *testing.T) {
+	pause := func(f *fixture) { f.apply(state.Command{SetPause: &state.SetPause{On: true}}) }
+	yieldToOutsideRouter := func(f *fixture) {
+		f.report("a").Holds = nil
+		f.report("a").Routers = map[string]health.RouterStatus{
+			"web": {Generation: 1, State: "BACKUP", Master: netip.MustParseAddr("10.0.0.9")},
+		}
+	}
 	for _, tt := range []struct {
 		name   string
 		change func(f *fixture)
@@ -295,11 +302,20 @@ func TestPlannedLosses(t *testing.T) {
 		{"remove the last host while a router outside the cluster is master", func(f *fixture) {
 			f.crash("b")
 			f.apply(state.Command{Leave: &state.Leave{Node: "b"}})
-			f.report("a").Holds = nil
-			f.report("a").Routers = map[string]health.RouterStatus{
-				"web": {Generation: 1, State: "BACKUP", Master: netip.MustParseAddr("10.0.0.9")},
-			}
+			yieldToOutsideRouter(f)
 		}, "a", Removal, false},
+		{"stop the holder", func(*fixture) {}, "a", Stop, false},
+		{"the holder leaves", func(*fixture) {}, "a", Departure, false},
+		{"drain the holder during a pause", pause, "a", Drain, false},
+		{"remove the holder during a pause", pause, "a", Removal, false},
+		{"make the holder a witness during a pause", pause, "a", Exclusion, false},
+		{"stop the holder during a pause", pause, "a", Stop, true},
+		{"stop the standby during a pause", pause, "b", Stop, false},
+		{"the holder leaves during a pause", pause, "a", Departure, true},
+		{"the holder leaves during a pause, while a router outside the cluster is master", func(f *fixture) {
+			pause(f)
+			yieldToOutsideRouter(f)
+		}, "a", Departure, false},
 		{"remove the holder's only link to a quorum", func(f *fixture) { f.partition("a", "w") }, "b", Removal, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -19,14 +19,29 @@ const (
 	Crash Loss = iota
 	// Drain means that the node hands over its groups, and is then stopped for maintenance.
 	Drain
+	// Stop is like Drain, but the node releases its groups on its own, so no node takes them over during a pause.
+	Stop
 	// Removal means that the node hands over its groups and is no longer a voter.
 	Removal
+	// Departure is like Removal, but the node first releases its groups as in a Stop. This is what `vipctl leave` does.
+	Departure
 	// Exclusion means that the node hands over its groups, but keeps running and voting.
 	Exclusion
 )
 
-// NoQuorum ends the reason of every outage that a loss of quorum would cause.
-const NoQuorum = "would have no quorum"
+// MovesDuringPause reports whether the leader moves the node's groups even during a pause, because an operator has asked
+// for that.
+func (l Loss) MovesDuringPause() bool { return l == Drain || l == Removal || l == Exclusion }
+
+func (l Loss) endsMembership() bool   { return l == Removal || l == Departure }
+func (l Loss) isForMaintenance() bool { return l == Drain || l == Stop }
+
+const (
+	// NoQuorum ends the reason of every outage that a loss of quorum would cause.
+	NoQuorum = "would have no quorum"
+	// FailoverPaused is the reason of every outage that a pause would cause.
+	FailoverPaused = "automatic failover is paused"
+)
 
 // OutagesWithout predicts which groups that have a holder now would not be served after the loss of a node. It
 // returns one Outage for each distinct reason.
@@ -110,14 +125,14 @@ type scenario struct {
 
 func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.Outage {
 	s := scenario{cluster: c, lost: node, loss: loss, voters: c.State.Voters.Names}
-	if loss == Removal {
+	if loss.endsMembership() {
 		s.voters = slices.DeleteFunc(slices.Clone(s.voters), func(voter string) bool { return voter == node })
 	}
 	votes := slices.Contains(c.State.Voters.Names, node)
 	var orphans []string
 	for _, name := range groups {
 		g := c.groups[name]
-		if loss == Removal && g.state == api.GroupBackup {
+		if loss.endsMembership() && g.state == api.GroupBackup {
 			continue // A router outside the cluster serves the group, for example during the rollback of a migration.
 		}
 		if g.holder == node || (g.holder != "" && votes && !s.keepsServing(g)) {
@@ -152,7 +167,7 @@ func (s scenario) hasLease(node string) bool {
 		// Only its own report says what a voter receives. A node that has just started has no reports yet, and goes by
 		// the voter's renewals.
 		isKnown := voter == node || s.Peers[voter].ReportIsCurrent || s.Local.CatchingUp
-		willBeGone := (voter == s.lost && s.loss != Exclusion) || (s.loss == Drain && s.report(voter).Stopping)
+		willBeGone := (voter == s.lost && s.loss != Exclusion) || (s.loss.isForMaintenance() && s.report(voter).Stopping)
 		isUp := !willBeGone && s.nodes[voter] == api.Alive && isKnown
 		if isUp && s.connected(node, voter) && s.brokenRoute(node, voter) == "" {
 			reached++
@@ -216,10 +231,10 @@ func (s scenario) keepsServing(g *group) bool {
 func (s scenario) stateAfter() *state.State {
 	failed := slices.DeleteFunc(slices.Clone(s.nodeNames), func(node string) bool { return node == s.lost || s.hasLease(node) })
 	after := placement.IfFailed(s.State, failed...)
-	if s.loss == Crash {
-		return placement.IfFailed(after, s.lost)
+	if s.loss.MovesDuringPause() {
+		return placement.IfDrained(after, s.lost)
 	}
-	return placement.IfDrained(after, s.lost)
+	return placement.IfFailed(after, s.lost)
 }
 
 // successors asks placement which node would get each of the groups that lose their holder.
@@ -266,7 +281,7 @@ func (s scenario) outageReason(g *group, successor string) string {
 // whyNoSuccessor explains why placement would give a group to no other node.
 func (s scenario) whyNoSuccessor(g *group) string {
 	if placement.IsPaused(s.after, g.spec) {
-		return "automatic failover is paused"
+		return FailoverPaused
 	}
 	others := slices.DeleteFunc(slices.Clone(g.ranking), func(candidate placement.Candidate) bool {
 		return candidate.Node == s.lost || candidate.Node == g.holder || candidate.Cause == state.NodeExcluded

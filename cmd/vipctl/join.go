@@ -126,8 +126,8 @@ join again with a new token.
 
 Without --force, leave refuses if:
 
-  - a group would be down without this node. During a pause, that is every group that the node
-    holds, so drain the node first;
+  - a group would be down without this node. During a pause, no node takes over, so drain a
+    holder first;
   - the node is the last member, because the cluster's data would be lost;
   - the host has a virtual IP that vipd did not add, because removing the fence would cause
     split brain; or
