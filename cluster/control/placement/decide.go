@@ -224,7 +224,8 @@ func (d *decider) nextHolder(set []*state.Group, ranking []Candidate) (next Cand
 		return Candidate{}, false
 	}
 	// During a pause no successor takes over by itself, so an eligible node need not wait for a suspect one. Without an
-	// eligible node, the suspect successor is still the best choice, because the pause would keep an unassigned set down.
+	// eligible node, the suspect successor is still the best choice, because the pause keeps a set down once its holder
+	// has been removed.
 	if d.state.Paused != nil && ranking[0].Eligible {
 		return ranking[0], false
 	}
@@ -388,8 +389,14 @@ func (d *decider) isFrozen(set []*state.Group) bool {
 	if d.state.Paused == nil {
 		return false
 	}
+	hasHolder := func(g *state.Group) bool { return d.state.Assignments[g.Name].Holder != "" }
+	isAssigned := slices.ContainsFunc(set, hasHolder)
 	for _, g := range set {
-		holder := d.state.Nodes[d.state.Assignments[g.Name].Holder]
+		a := d.state.Assignments[g.Name]
+		holder := d.state.Nodes[a.Holder]
+		if !isAssigned {
+			holder = d.state.Nodes[a.Last] // The request may have found no eligible node at first.
+		}
 		if holder.Live() && (holder.Drained || holder.Leaving || holder.IsWitness()) {
 			return false
 		}

@@ -30,6 +30,9 @@ func TestPaused(t *testing.T) {
 	suspectSuccessor.Nodes["n1"].Leaving = true
 	onlySuccessorIsSuspect := newCluster(2).paused().group("web", "n1").next("web", "n2").withHealth("n2", suspect)
 	onlySuccessorIsSuspect.Nodes["n1"].Leaving = true
+	lastHolderIsDrained := newCluster(2).paused().group("web", "").last("web", "n1")
+	lastHolderIsDrained.Nodes["n1"].Drained = true
+	lastHolderIsDrained.Assignments["web"].Reason = state.Reason{Cause: state.NodeDrained, Node: "n1", Detail: "it is drained"}
 	witness := newCluster(2).paused().group("web", "n1")
 	witness.Nodes["n1"].Wanted = state.Witness
 	for _, tt := range []struct {
@@ -62,6 +65,7 @@ func TestPaused(t *testing.T) {
 		{"a leaving node gives up its groups", leaving, "web>n2 n1 is leaving the cluster"},
 		{"a suspect successor is not awaited", suspectSuccessor, "web>n3 n1 is leaving the cluster"},
 		{"a suspect successor is awaited if no other node is eligible", onlySuccessorIsSuspect, ""},
+		{"a drain that found no successor is completed later", lastHolderIsDrained, "web>n2 n1 is drained"},
 		{"a new witness gives up its groups", witness, "web>n2 n1 is a witness"},
 		{"a partly unassigned set stays as it is",
 			newCluster(2).paused().group("a", "n1", together("s")).group("b", "", together("s")).last("b", "n3"), ""},

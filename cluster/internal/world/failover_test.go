@@ -156,25 +156,33 @@ func TestLeaderSkipsASuspectSuccessorDuringPause(t *testing.T) {
 	})
 }
 
-// If the only node that can take over from a removed holder hangs briefly during a pause, that node still gets the group.
-func TestLeaderAwaitsTheOnlySuccessorDuringPause(t *testing.T) {
-	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
-		leader, holder, _ := roles(w)
-		successor := w.Hosts(leader, holder)[0]
-		g := groupsOf(w.setup)[0]
-		g.Nodes = []string{holder.Name, successor.Name}
-		w.apply(leader, g)
-		w.Sleep(recoveryTime)
+// An operator takes a holder out of service during a pause. The only node that can take over hangs briefly at that moment,
+// and still gets the group.
+func TestOnlySuccessorHangsDuringPause(t *testing.T) {
+	for name, request := range map[string]func(leader, holder *Host){
+		"remove": func(leader, holder *Host) { try(leader, api.RemoveRequest{Node: holder.Name, Force: true}) },
+		"drain":  func(leader, holder *Host) { try(leader, api.DrainRequest{Node: holder.Name, On: true, Force: true}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+				leader, holder, _ := roles(w)
+				successor := w.Hosts(leader, holder)[0]
+				g := groupsOf(w.setup)[0]
+				g.Nodes = []string{holder.Name, successor.Name}
+				w.apply(leader, g)
+				w.Sleep(recoveryTime)
 
-		mustCall(leader, api.PauseRequest{On: true})
-		successor.Halt()
-		w.Sleep(3 * state.LAN.Renew)
-		done := w.inBackground(func() { try(leader, api.RemoveRequest{Node: holder.Name, Force: true}) })
-		w.Sleep(state.LAN.Renew / 2)
-		successor.Continue()
-		w.Within(failover, "the successor serves g1", func() bool { return successor.Holds("g1") })
-		<-done
-	})
+				mustCall(leader, api.PauseRequest{On: true})
+				successor.Halt()
+				w.Sleep(3 * state.LAN.Renew)
+				done := w.inBackground(func() { request(leader, holder) })
+				w.Sleep(state.LAN.Renew / 2)
+				successor.Continue()
+				w.Within(failover, "the successor serves g1", func() bool { return successor.Holds("g1") })
+				<-done
+			})
+		})
+	}
 }
 
 // However a standby fails, the holder keeps serving, and the group can still be moved.
