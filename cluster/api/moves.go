@@ -19,7 +19,7 @@ type DrainRequest struct {
 	Node  string `json:"node"`
 	On    bool   `json:"on"`
 	Force bool   `json:"force,omitempty"` // drain even if a group would be down without the node
-	// DryRun only tests whether the drain would be refused.
+	// DryRun only tests whether the node can be stopped without an outage.
 	DryRun bool `json:"dry_run,omitempty"`
 }
 

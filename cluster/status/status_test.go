@@ -312,6 +312,10 @@ func TestPlannedLosses(t *testing.T) {
 		{"stop the holder during a pause", pause, "a", Stop, true},
 		{"stop the standby during a pause", pause, "b", Stop, false},
 		{"the holder leaves during a pause", pause, "a", Departure, true},
+		{"the holder leaves during a pause, before it serves its group", func(f *fixture) {
+			pause(f)
+			f.report("a").Holds = nil
+		}, "a", Departure, true},
 		{"the holder leaves during a pause, while a router outside the cluster is master", func(f *fixture) {
 			pause(f)
 			yieldToOutsideRouter(f)
@@ -326,6 +330,15 @@ func TestPlannedLosses(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A pause is the reason of an outage only if ending the pause would help.
+func TestPauseDoesNotHideAMissingSuccessor(t *testing.T) {
+	f := newFixture(t, "a")
+	f.apply(state.Command{SetPause: &state.SetPause{On: true}})
+	f.apply(state.Command{Drain: &state.Drain{Node: "b", On: true}})
+	want := []api.Outage{{Node: "a", Groups: []string{"web"}, Reason: "no other node can take over (b: it is drained)"}}
+	clustertest.Diff(t, "outages", want, OutagesWithout(f.input(), "a", Stop))
 }
 
 // A host that boots alone is starting at first, and then lacks a quorum like any other.

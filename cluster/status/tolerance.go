@@ -135,7 +135,7 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 		if loss.endsMembership() && g.state == api.GroupBackup {
 			continue // A router outside the cluster serves the group, for example during the rollback of a migration.
 		}
-		if g.holder == node || (g.holder != "" && votes && !s.keepsServing(g)) {
+		if s.losesHolder(g) || (g.holder != "" && votes && !s.keepsServing(g)) {
 			orphans = append(orphans, name)
 		}
 	}
@@ -158,6 +158,13 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 		outages[i].Groups = append(outages[i].Groups, name)
 	}
 	return outages
+}
+
+// losesHolder reports whether the lost node holds a group. If a node stops during a pause, that includes the groups that it
+// is still acquiring, because the pause would keep them down too.
+func (s scenario) losesHolder(g *group) bool {
+	stopsDuringPause := s.State.Paused != nil && (s.loss == Stop || s.loss == Departure)
+	return g.holder == s.lost || (stopsDuringPause && g.assignment.Holder == s.lost)
 }
 
 // hasLease reports whether a node would still have a lease.
@@ -280,12 +287,13 @@ func (s scenario) outageReason(g *group, successor string) string {
 
 // whyNoSuccessor explains why placement would give a group to no other node.
 func (s scenario) whyNoSuccessor(g *group) string {
-	if placement.IsPaused(s.after, g.spec) {
-		return FailoverPaused
-	}
 	others := slices.DeleteFunc(slices.Clone(g.ranking), func(candidate placement.Candidate) bool {
 		return candidate.Node == s.lost || candidate.Node == g.holder || candidate.Cause == state.NodeExcluded
 	})
+	couldTakeOver := func(candidate placement.Candidate) bool { return isStandby(candidate) && s.mayServe(candidate.Node, g) }
+	if placement.IsPaused(s.after, g.spec) && slices.ContainsFunc(others, couldTakeOver) {
+		return FailoverPaused
+	}
 	for _, candidate := range others {
 		if isStandby(candidate) && !s.mayServe(candidate.Node, g) {
 			return candidate.Node + " " + NoQuorum
