@@ -558,6 +558,90 @@ func TestRestartKeepsTheLengthOfStartupWait(t *testing.T) {
 	})
 }
 
+// After a change to a faster profile, the log forgets the former lease as soon as no node relies on it. A voter keeps its
+// grants of that length until they expire, so a suspension in that time makes it wait for the former lease.
+func TestSuspensionSoonAfterAFasterProfile(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		leader, laggard := w.Leader(), w.learner()
+		voter := w.Hosts(leader, laggard)[0]
+		view := func(h *Host) *state.State { return h.Node().RunningMember().View() }
+		unblock := w.BlockTCP(laggard)
+		setProfile(w, leader, state.Fast)
+		w.Sleep(2 * state.LAN.Lease)
+		unblock()
+		w.Within(recoveryTime, "the laggard learns of the profile", func() bool { return view(laggard).Profile == state.Fast })
+		// The laggard abandons its lease, and so confirms the profile at once. The voter misses the end of that lease.
+		unblock = w.BlockUDP(voter)
+		laggard.Suspend()()
+		w.Within(state.LAN.Lease/2, "the log forgets the former lease", func() bool {
+			return view(voter).MaxLease == state.Fast.Lease
+		})
+		w.Sleep(2 * statusInterval)
+
+		resume := voter.Suspend()
+		unblock()
+		w.Sleep(2 * time.Second)
+		resume()
+		w.Sleep(state.LAN.Lease)
+		if voter.Node().RunningMember().Lease.Status().PastStartupWait {
+			w.Fail("%s has not waited for the former lease", voter.Name)
+		}
+		if mayGrant(voter) {
+			w.Fail("%s is not excused from granting", voter.Name)
+		}
+		w.Within(state.LAN.Renew, "the exception for "+voter.Name+" ends", func() bool { return mayGrant(voter) })
+	})
+}
+
+// Once its grants of the former lease have expired, a voter waits only for the lease of the faster profile.
+func TestSuspensionLongAfterAFasterProfile(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		leader, _, voter := roles(w)
+		setProfile(w, leader, state.Fast)
+		w.Sleep(3 * state.LAN.Lease)
+		voter.Suspend()()
+		w.Within(state.Fast.Lease+state.Fast.Renew, "the exception for "+voter.Name+" ends", func() bool { return mayGrant(voter) })
+	})
+}
+
+// A restarted daemon may obtain the default lease and replay its log between two readings of its status. That lease delays
+// a failover all the same.
+func TestInitialLeaseOutlastsTheReplay(t *testing.T) {
+	const hold = 1300 * time.Millisecond // While the log records a hold, the voters grant the default lease in full.
+	setup := Setup{Hosts: 3, Groups: 1, LogBytes: 4 << 10}
+	restartAndPause := func(w *World) (holder *Host) {
+		leader, holder, _ := roles(w)
+		for i := range 100 { // A snapshot lets the daemon ask for a lease before the replay.
+			mustCall(leader, api.PauseRequest{On: i%2 == 0})
+		}
+		setProfile(w, leader, state.Fast)
+		w.Sleep(3 * state.LAN.Lease)
+		restartHold(w, holder, hold)
+		holder.Stop()
+		w.Sleep(hold / 2)
+		holder.Start()
+		w.Sleep(2 * statusInterval)
+		holder.Pause()
+		return holder
+	}
+	t.Run("the default lease is accepted", func(t *testing.T) {
+		Play(t, setup, func(w *World) {
+			holder := restartAndPause(w)
+			w.HeldWithin(failover)
+			holder.PowerOff()
+		})
+	})
+	t.Run("more is reported", func(t *testing.T) {
+		Play(t, setup, func(w *World) {
+			holder := restartAndPause(w)
+			w.setBlackout()
+			w.Sleep(state.LAN.Lease)
+			w.expectReport("has been down for", state.LAN.Renew)
+			holder.PowerOff()
+		})
+	})
+}
+
 // A voter that has ended its startup wait does not wait again after a restart, however long the leases are by then.
 func TestStartupWaitDoesNotReturn(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {

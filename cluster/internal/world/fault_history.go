@@ -69,6 +69,7 @@ type hostHistory struct {
 	diskFailedAt time.Time // the member could not write, and so had to restart without committing a handover
 	startedAt    time.Time // the current member started
 	ranAt        time.Time // any member was running
+	replayingAt  time.Time // no member had replayed the log
 
 	amnesiaAt      time.Time     // the voter lost track of its grants, by a boot, a suspension or a recovery
 	waitsUntil     time.Time     // the end of the longest lease that the voter may have granted before that
@@ -76,6 +77,9 @@ type hostHistory struct {
 	hadWaitedAt    time.Time     // the voter was registered, and past that wait
 	unregisteredAt time.Time     // the node's own log did not name its process
 	hasSavedGrants bool          // a process of this boot has registered, and so leaves its grants to the next one
+
+	grantedLease time.Duration // of the slowest profile under which the voter may still have a grant
+	grantedAt    time.Time     // the log last permitted that lease while the voter was running
 
 	isOutdated    bool      // the node does not know the current voters
 	outdatedSince time.Time // when that last began
@@ -352,10 +356,12 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.nonVoterAt, !h.world.history.view.Votes(h.Name))
 	mark(&history.stalledAt, h.disk.latency >= hangingSync || h.disk.broken != nil || h.tcpBlocked+h.connectBlocked > 0)
 	mark(&history.unregisteredAt, !status.registered)
+	mark(&history.replayingAt, !status.caughtUp)
 	mark(&h.world.history.initialLeaseAt, h.hasInitialLease(status))
 	if status.member != nil {
 		h.sampleRemovals(status)
 		h.sampleStartupWait(status)
+		h.sampleGrantedLease(now)
 		h.sampleVoters(now, status)
 		h.sampleAssignments(now, status)
 		mark(&history.pausedAt, status.view.Paused != nil)
@@ -379,10 +385,12 @@ func (h *Host) sampleFaults(now time.Time) {
 	h.sampleClocks(now)
 }
 
-// hasInitialLease reports whether a daemon that has not replayed its log has been granted more than the lease of the current
-// profile. A single voter can delay a failover with such a grant, even if the others have shortened the request.
+// hasInitialLease reports whether a daemon has been granted more than the lease of the current profile before it had replayed
+// its log. A single voter can delay a failover with such a grant, even if the others have shortened the request.
 func (h *Host) hasInitialLease(status memberStatus) bool {
-	if status.caughtUp || status.leaseLeft <= 0 {
+	// The grant and the replay can both happen between two readings of the status.
+	wasReplaying := time.Since(h.faults.replayingAt) <= statusInterval
+	if !wasReplaying || status.leaseLeft <= 0 {
 		return false
 	}
 	view := h.world.history.view
@@ -473,6 +481,9 @@ func (h *Host) sampleClocks(now time.Time) {
 func (h *Host) sampleStartupWait(status memberStatus) {
 	history := &h.faults
 	startsWithoutGrants := history.startedAt.After(history.sampledAt) && !history.amnesiaAt.Before(history.startedAt)
+	if startsWithoutGrants {
+		history.grantedLease = 0
+	}
 	if startsWithoutGrants || history.amnesiaAt.After(history.waitsUntil) {
 		history.waitsFor = 0
 	}
@@ -482,8 +493,24 @@ func (h *Host) sampleStartupWait(status memberStatus) {
 	}
 	if isDeciding && !history.hadWaitedAt.After(history.amnesiaAt) {
 		// The node may pass through the newest state between two readings of its status.
-		history.waitsFor = max(history.waitsFor, status.maxLease, h.world.history.view.MaxLeaseInUse(), h.world.briefHold())
+		inLog := max(h.world.history.view.MaxLeaseInUse(), h.world.briefHold())
+		history.waitsFor = max(history.waitsFor, history.grantedLease, status.maxLease, inLog)
 		history.waitsUntil = latest(history.waitsUntil, history.amnesiaAt.Add(h.world.grantTime(history.waitsFor)))
+	}
+}
+
+// sampleGrantedLease follows a change to a faster profile. The log forgets the former lease when no node relies on it any more,
+// but a voter does so only when it notices that its grants of that length have expired.
+func (h *Host) sampleGrantedLease(now time.Time) {
+	if h.isFrozen() {
+		return
+	}
+	history := &h.faults
+	permitted := h.world.history.view.MaxLease
+	haveGrantsExpired := now.Sub(history.grantedAt) > h.world.grantTime(history.grantedLease)
+	if permitted >= history.grantedLease || haveGrantsExpired {
+		history.grantedLease = permitted
+		history.grantedAt = now
 	}
 }
 
