@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -851,5 +852,43 @@ func TestStartupWaitInterruptsHolderThatIsAboutToRestart(t *testing.T) {
 		holder.FullDisk(false)
 		w.Within(failover, "the holder is interrupted", func() bool { return !holder.Holds("g1") })
 		w.Settle()
+	})
+}
+
+// A holder fails while a distant witness hangs. The witness returns too late for the successor to start a new session before
+// its lease expires, so the successor has lost its quorum, and waits for one lease when it has the quorum back.
+func TestDistantWitnessReturnsTooLate(t *testing.T) {
+	need.Time(t)
+	const latency = 45 * time.Millisecond
+	failDuringTheHang := func(w *World, offset time.Duration) {
+		holder, witness := w.Host("a"), w.Host("c")
+		w.Delay(w.Hosts(witness), []*Host{witness}, latency)
+		w.Delay([]*Host{witness}, w.Hosts(witness), latency)
+		setProfile(w, holder, state.Fast)
+		w.Move("g1", holder)
+		w.Sleep(3*state.LAN.Lease + offset)
+		witness.Halt()
+		w.Sleep(state.Fast.Lease * 3 / 2)
+		holder.PowerOff()
+		w.Sleep(state.Fast.Lease / 2)
+		witness.Continue()
+	}
+	const roundTrip = 2 * latency
+	limit := state.Fast.Lease + state.Fast.Renew + 5*roundTrip + handoverTime
+	for offset := time.Duration(0); offset < state.Fast.Renew; offset += state.Fast.Renew / 5 {
+		t.Run(fmt.Sprint("accepted after ", offset), func(t *testing.T) {
+			Play(t, pairWithWitness, func(w *World) {
+				failDuringTheHang(w, offset)
+				w.HeldWithin(limit)
+			})
+		})
+	}
+	t.Run("more is reported", func(t *testing.T) {
+		Play(t, pairWithWitness, func(w *World) {
+			failDuringTheHang(w, 0)
+			w.setBlackout()
+			w.Sleep(2 * state.Fast.Lease)
+			w.expectReport("has been down for", limit-2*state.Fast.Lease+checkInterval)
+		})
 	})
 }

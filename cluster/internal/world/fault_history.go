@@ -60,6 +60,7 @@ type hostHistory struct {
 	cannotHandOver bool
 
 	isUp         bool
+	hadLease     bool
 	downAt       time.Time // the daemon was not running as a member, or received no datagrams
 	goneAt       time.Time // like downAt, except while an exiting daemon still responded
 	lapsedAt     time.Time // lost or late packets, or the former voters, were costing the node its lease
@@ -164,6 +165,7 @@ func (w *World) sampleFaults() {
 	}
 	for _, h := range w.hosts {
 		h.sampleClaimants(now)
+		h.sampleLeaseLoss(now)
 	}
 	clear(w.history.voterExcuses)
 	clear(w.history.leaseExcuses)
@@ -422,6 +424,23 @@ func (h *Host) sampleClaimants(now time.Time) {
 		if isSuccessor(view, other) && !isApart(other) {
 			history.claimants = append(history.claimants, other)
 		}
+	}
+}
+
+// sampleLeaseLoss follows a host whose lease expires although a quorum has just become reachable. A voter grants nothing
+// before the host has started a session with it, which takes two round trips, so the loss of quorum lasts that much longer.
+// The histories of all hosts must be up to date.
+func (h *Host) sampleLeaseLoss(now time.Time) {
+	history := &h.faults
+	hasLease := h.memberStatus().hasLease
+	hasLostLease := history.hadLease && !hasLease
+	history.hadLease = hasLease
+	if !hasLostLease {
+		return
+	}
+	roundTrip := 2 * h.world.slowestDelay()
+	if reachableAt := h.world.quorumExcuse(h).until; reachableAt.Before(now) {
+		history.lapsedAt = latest(history.lapsedAt, earliest(now, reachableAt.Add(2*roundTrip)))
 	}
 }
 
