@@ -125,9 +125,20 @@ func (w *World) restartHoldExcuse(h *Host, g *groupHistory) excuse {
 	}
 	end := w.restartHoldEnd(h)
 	if h.faults.crashedAt.Before(hold.from) {
-		end = earliest(end, w.hostExcuse(h, g).until)
+		end = earliest(end, latest(w.hostExcuse(h, g).until, w.releaseMissedUntil(h, g)))
 	}
 	return excuse{diedDuringHold, end}
+}
+
+// releaseMissedUntil returns until when a cut link may keep a voter from learning that a host has released a group.
+func (w *World) releaseMissedUntil(h *Host, g *groupHistory) time.Time {
+	// The host's own view may lack the move, because of the same cut.
+	if spec := w.history.view.GroupOf(g.address); spec == nil || w.history.view.Assignments[spec.Name].Holder == h.Name {
+		return time.Time{}
+	}
+	isLearner := func(other *Host) bool { return !w.history.view.Votes(other.Name) }
+	voters := slices.DeleteFunc(w.Hosts(h), isLearner)
+	return w.cutAt(h, voters).Add(w.history.view.Profile.Renew)
 }
 
 // restartHoldEnd returns when the latest restart-hold of a host ends by the voters' clocks.

@@ -892,3 +892,33 @@ func TestDistantWitnessReturnsTooLate(t *testing.T) {
 		})
 	})
 }
+
+// A voter that is cut off from a holder during a restart-hold never learns that the holder has released a group. A new
+// holder whose quorum needs that voter has to wait until the hold ends.
+func TestVoterMissesAReleaseDuringRestartHold(t *testing.T) {
+	const hold = 5 * time.Second
+	moveAcrossACut := func(w *World) (holdEndsAt time.Time) {
+		leader, holder, _ := roles(w)
+		holdEndsAt = time.Now().Add(hold)
+		restartHold(w, holder, hold)
+		w.Sleep(state.LAN.Renew)
+		w.CutDirection([]*Host{holder}, []*Host{leader})
+		w.inBackground(func() { try(leader, api.MoveRequest{Group: "g1", Node: leader.Name}) })
+		w.Within(time.Second, "g1 goes down", func() bool { return w.Holder("g1") == nil })
+		return holdEndsAt
+	}
+	t.Run("the rest of the hold is accepted", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			holdEndsAt := moveAcrossACut(w)
+			w.HeldWithin(time.Until(holdEndsAt) + state.LAN.Renew)
+		})
+	})
+	t.Run("more is reported", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			holdEndsAt := moveAcrossACut(w)
+			w.setBlackout()
+			w.Sleep(time.Until(holdEndsAt))
+			w.expectReport("has been down for", 2*state.LAN.Renew)
+		})
+	})
+}
