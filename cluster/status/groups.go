@@ -348,7 +348,7 @@ func (c *cluster) rank(names []string, limit int) {
 func (c *cluster) whyUnassigned(g *group) string {
 	if len(g.ranking) > 0 && g.ranking[0].Eligible {
 		if c.State.Paused != nil {
-			return g.ranking[0].Node + " could take over, but automatic failover is paused"
+			return g.ranking[0].Node + " could take over, but " + FailoverPaused
 		}
 		return g.ranking[0].Node + " could take over, but no leader has assigned the group yet"
 	}

@@ -35,6 +35,7 @@ func (l Loss) MovesDuringPause() bool { return l == Drain || l == Removal || l =
 
 func (l Loss) endsMembership() bool   { return l == Removal || l == Departure }
 func (l Loss) isForMaintenance() bool { return l == Drain || l == Stop }
+func (l Loss) releasesFirst() bool    { return l == Stop || l == Departure }
 
 const (
 	// NoQuorum ends the reason of every outage that a loss of quorum would cause.
@@ -160,10 +161,10 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 	return outages
 }
 
-// losesHolder reports whether the lost node holds a group. If a node stops during a pause, that includes the groups that it
-// is still acquiring, because the pause would keep them down too.
+// losesHolder reports whether a group needs another holder after the loss. If a node stops during a pause, a group that is
+// assigned to that node counts even if the node does not serve it yet, because the pause would keep the group down.
 func (s scenario) losesHolder(g *group) bool {
-	stopsDuringPause := s.State.Paused != nil && (s.loss == Stop || s.loss == Departure)
+	stopsDuringPause := s.State.Paused != nil && s.loss.releasesFirst()
 	return g.holder == s.lost || (stopsDuringPause && g.assignment.Holder == s.lost)
 }
 
