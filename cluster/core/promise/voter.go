@@ -53,7 +53,7 @@ func (RenewResponse) voterAction() {}
 type Voter struct {
 	name     string
 	timing   Timing
-	maxLease time.Duration // the longest lease that it may grant; the disk has at least this value
+	maxLease time.Duration // the longest lease that it may grant; NewVoter says how a later process finds it
 	storing  bool          // a StoreMaxLease has not been confirmed yet
 	// grantAfter is the end of the startup wait, by which every grant that the voter may have forgotten has expired.
 	// It is 0 once the wait is over.
