@@ -364,9 +364,12 @@ func (w *World) followPlace(h *Host, g *groupHistory) {
 	if view == nil || place < 0 {
 		own.outOfLineAt = now
 	}
-	waitsUntil := latestOf(w.hosts, func(f *hostHistory) time.Time { return f.waitsUntil })
-	if latest(h.faults.restartHold.to, h.faults.reloadingAt, waitsUntil).Before(now) {
-		return // Only those three exceptions need the following, which is expensive.
+	votersRefuseUntil := latestOf(w.hosts, func(f *hostHistory) time.Time { return f.waitsUntil })
+	for _, other := range w.hosts {
+		votersRefuseUntil = latest(votersRefuseUntil, w.restartHoldEnd(other))
+	}
+	if latest(votersRefuseUntil, h.faults.reloadingAt).Before(now) {
+		return // Only a startup wait, a restart-hold and a firewall reload need the following, which is expensive.
 	}
 	isAhead := func(other *Host) bool {
 		otherPlace := own.assignment.Place(other.Name)
@@ -436,7 +439,7 @@ func (w *World) mustKeep(holder *Host, g *groupHistory, at time.Time) bool {
 		return false
 	}
 	ineligibleAt := latest(w.ineligibleAt(holder, g), w.eligibleAt(holder, g))
-	lastReason := latest(g.reassignedAt, ineligibleAt, holder.faults.behindAt, w.leaseExcuse(holder, 0).until)
+	lastReason := latest(g.reassignedAt, ineligibleAt, holder.faults.behindAt, w.grantExcuse(holder, g).until)
 	for _, other := range w.Hosts(holder) {
 		lastReason = latest(lastReason, w.restartHoldExcuse(other, g).until)
 	}

@@ -89,7 +89,7 @@ func (w *World) excuseFor(g *groupHistory) excuse {
 		// A lease bridges a short change of the voters, but a handover waits for the first renewal after the commit.
 		blocked = longest(blocked, membershipChange.after(h.faults.changingAt, w.history.view.Profile.Renew))
 		if g.hosts[h].isAssigned || g.hosts[h].nextHolderAt.Equal(time.Now()) {
-			blocked = longest(blocked, w.waitingQuorumExcuse(h))
+			blocked = longest(blocked, w.refusingQuorumExcuse(h, g))
 		}
 		if h == g.holder || !g.hosts[h].firstInLineAt.Before(g.servedAt) {
 			blocked = longest(blocked, firewallReload.after(h.faults.reloadingAt, 0))
@@ -119,26 +119,37 @@ func (w *World) attribute(e excuse) excuse {
 
 // restartHoldExcuse returns until when the voters may keep a group for a host that failed during its restart-hold.
 func (w *World) restartHoldExcuse(h *Host, g *groupHistory) excuse {
-	hold := h.faults.restartHold
-	if time.Since(hold.to) > time.Minute || g.hosts[h].firstInLineAt.Before(hold.from) {
+	if !mayHaveExtendedGrant(h, g) {
 		return excuse{}
 	}
 	end := w.restartHoldEnd(h)
-	if h.faults.crashedAt.Before(hold.from) {
-		end = earliest(end, latest(w.hostExcuse(h, g).until, w.releaseMissedUntil(h, g)))
+	if h.faults.crashedAt.Before(h.faults.restartHold.from) {
+		end = earliest(end, w.hostExcuse(h, g).until)
 	}
 	return excuse{diedDuringHold, end}
 }
 
-// releaseMissedUntil returns until when a cut link may keep a voter from learning that a host has released a group.
-func (w *World) releaseMissedUntil(h *Host, g *groupHistory) time.Time {
-	// The host's own view may lack the move, because of the same cut.
-	if spec := w.history.view.GroupOf(g.address); spec == nil || w.history.view.Assignments[spec.Name].Holder == h.Name {
-		return time.Time{}
+// mayHaveExtendedGrant reports whether a voter may have granted a group to a host during a recent restart-hold.
+func mayHaveExtendedGrant(h *Host, g *groupHistory) bool {
+	hold := h.faults.restartHold
+	return time.Since(hold.to) <= time.Minute && !g.hosts[h].firstInLineAt.Before(hold.from)
+}
+
+// missedReleaseExcuse returns until when a voter may refuse a group to a claimant, because a cut link has kept the voter from
+// learning that another host has released the group during its restart-hold.
+func (w *World) missedReleaseExcuse(voter, claimant *Host, g *groupHistory) excuse {
+	view := w.history.view
+	var until time.Time
+	for _, other := range w.hosts {
+		// This reads the newest state, because the same cut may keep the move from the other host's own view.
+		isAssigned := view.Assignments[g.spec.Name].Holder == other.Name
+		if other == claimant || isAssigned || !mayHaveExtendedGrant(other, g) {
+			continue
+		}
+		learnsAt := w.cutAt(other, []*Host{voter}).Add(view.Profile.Renew)
+		until = latest(until, earliest(learnsAt, w.restartHoldEnd(other)))
 	}
-	isLearner := func(other *Host) bool { return !w.history.view.Votes(other.Name) }
-	voters := slices.DeleteFunc(w.Hosts(h), isLearner)
-	return w.cutAt(h, voters).Add(w.history.view.Profile.Renew)
+	return excuse{diedDuringHold, until}
 }
 
 // restartHoldEnd returns when the latest restart-hold of a host ends by the voters' clocks.
@@ -155,24 +166,30 @@ func isReleaseOverdue(h *Host, g *groupHistory) bool {
 	})
 }
 
-// waitingQuorumExcuse returns until when every quorum that a host reaches has a voter in its startup wait. Such a host has
-// a lease, so it keeps what the other voters have granted to it.
-func (w *World) waitingQuorumExcuse(h *Host) excuse {
-	var waits []excuse
+// refusingQuorumExcuse returns until when every quorum that a host reaches has a voter that refuses a group, because that
+// voter is in its startup wait or has missed a release. Such a host has a lease, so it keeps what the other voters have
+// granted to it.
+func (w *World) refusingQuorumExcuse(h *Host, g *groupHistory) excuse {
+	var refusals []excuse
 	for _, quorum := range w.history.quorums {
 		apartAt := latest(latestOf(quorum, func(f *hostHistory) time.Time { return f.goneAt }), w.cutAt(h, quorum))
 		// A host whose disk has failed counts as down, but it renews its lease until it restarts.
 		if !h.memberStatus().diskFailed {
 			apartAt = latest(apartAt, h.faults.downAt, h.faults.lapsedAt)
 		}
-		if apartAt.Before(time.Now()) {
-			waits = append(waits, excuse{startupWait, latestOf(quorum, func(f *hostHistory) time.Time { return f.waitsUntil })})
+		if !apartAt.Before(time.Now()) {
+			continue
 		}
+		var refusal excuse
+		for _, voter := range quorum {
+			refusal = longest(refusal, excuse{startupWait, voter.faults.waitsUntil}, w.missedReleaseExcuse(voter, h, g))
+		}
+		refusals = append(refusals, refusal)
 	}
-	if len(waits) == 0 {
+	if len(refusals) == 0 {
 		return excuse{}
 	}
-	return shortest(waits...)
+	return shortest(refusals...)
 }
 
 // hostExcuse returns until when a host cannot be expected to take a group.
@@ -262,6 +279,18 @@ func cached(cache map[*Host]excuse, h *Host, compute func(*Host) excuse) excuse 
 
 // quorumExcuse returns until when no quorum can be expected to respond to a host's renewals.
 func (w *World) quorumExcuse(h *Host) excuse {
+	return w.firstQuorumExcuse(h, w.cachedVoterExcuse)
+}
+
+// grantExcuse returns until when no quorum can be expected to grant a host one particular group.
+func (w *World) grantExcuse(h *Host, g *groupHistory) excuse {
+	return w.firstQuorumExcuse(h, func(voter *Host) excuse {
+		return longest(w.cachedVoterExcuse(voter), w.missedReleaseExcuse(voter, h, g))
+	})
+}
+
+// firstQuorumExcuse returns until when a host is apart from every quorum in which excuseOf excuses no voter.
+func (w *World) firstQuorumExcuse(h *Host, excuseOf func(voter *Host) excuse) excuse {
 	first := lostQuorum.after(time.Now(), time.Hour)
 	for _, quorum := range w.history.quorums {
 		apartAt := w.apartAt(h, quorum)
@@ -271,7 +300,7 @@ func (w *World) quorumExcuse(h *Host) excuse {
 		lostDataAt := latestOf(append(quorum, h), func(f *hostHistory) time.Time { return f.lostDataAt })
 		e := longest(excuse{lostData, lostDataAt}, excuse{lostQuorum, apartAt})
 		for _, voter := range quorum {
-			e = longest(e, cached(w.history.voterExcuses, voter, w.voterExcuse))
+			e = longest(e, excuseOf(voter))
 		}
 		first = shortest(first, e)
 	}
@@ -287,6 +316,10 @@ func (w *World) apartAt(h *Host, quorum []*Host) time.Time {
 func (w *World) disconnectedAt(h *Host, quorum []*Host) time.Time {
 	downAt := latestOf(append(quorum, h), func(f *hostHistory) time.Time { return f.downAt })
 	return latest(downAt, w.cutAt(h, quorum))
+}
+
+func (w *World) cachedVoterExcuse(voter *Host) excuse {
+	return cached(w.history.voterExcuses, voter, w.voterExcuse)
 }
 
 // voterExcuse returns until when a voter that is running and reachable may grant nothing.

@@ -474,7 +474,7 @@ func TestRestartProlongsARestartHoldOnce(t *testing.T) {
 	})
 }
 
-// A restart during a planned move excuses no downtime, even if a host that is not in line has crashed during its
+// A restart must not prolong the downtime of a planned move, even if a host that is not in line has crashed during its
 // restart-hold.
 func TestRestartDoesNotProlongAMove(t *testing.T) {
 	restartDuringMove := func(w *World, leader, third *Host) {
@@ -587,10 +587,7 @@ func TestSuspensionSoonAfterAFasterProfile(t *testing.T) {
 		if voter.Node().RunningMember().Lease.Status().PastStartupWait {
 			w.Fail("%s has not waited for the former lease", voter.Name)
 		}
-		if mayGrant(voter) {
-			w.Fail("%s is not excused from granting", voter.Name)
-		}
-		w.Within(state.LAN.Renew, "the exception for "+voter.Name+" ends", func() bool { return mayGrant(voter) })
+		w.expectExceptionIsAboutToEnd(voter)
 	})
 }
 
@@ -702,6 +699,12 @@ func TestMisgrantNeedsAFailedSuccessor(t *testing.T) {
 // expectExcusedForOneLease fails the scenario unless the availability check does without a voter's grants for about one lease.
 func (w *World) expectExcusedForOneLease(voter *Host) {
 	w.Sleep(state.LAN.Lease)
+	w.expectExceptionIsAboutToEnd(voter)
+}
+
+// expectExceptionIsAboutToEnd fails the scenario unless the availability check does without a voter's grants now, but
+// expects them again within one renewal interval.
+func (w *World) expectExceptionIsAboutToEnd(voter *Host) {
 	if mayGrant(voter) {
 		w.Fail("%s is not excused from granting", voter.Name)
 	}
@@ -855,17 +858,14 @@ func TestStartupWaitInterruptsHolderThatIsAboutToRestart(t *testing.T) {
 	})
 }
 
-// A holder fails while a distant witness hangs. The witness returns too late for the successor to start a new session before
-// its lease expires, so the successor has lost its quorum, and waits for one lease when it has the quorum back.
+// A holder fails while a distant witness hangs. When the witness returns, the successor's lease expires before a new session
+// with the witness has started. As after any other loss of quorum, the successor then has to wait for one lease.
 func TestDistantWitnessReturnsTooLate(t *testing.T) {
 	need.Time(t)
 	const latency = 45 * time.Millisecond
 	failDuringTheHang := func(w *World, offset time.Duration) {
 		holder, witness := w.Host("a"), w.Host("c")
-		w.Delay(w.Hosts(witness), []*Host{witness}, latency)
-		w.Delay([]*Host{witness}, w.Hosts(witness), latency)
-		setProfile(w, holder, state.Fast)
-		w.Move("g1", holder)
+		useFastProfileWithDistantWitness(w, holder, witness, latency)
 		w.Sleep(3*state.LAN.Lease + offset)
 		witness.Halt()
 		w.Sleep(state.Fast.Lease * 3 / 2)
@@ -919,6 +919,41 @@ func TestVoterMissesAReleaseDuringRestartHold(t *testing.T) {
 			w.setBlackout()
 			w.Sleep(time.Until(holdEndsAt))
 			w.expectReport("has been down for", 2*state.LAN.Renew)
+		})
+	})
+}
+
+// One voter has missed a release during a restart-hold, but the new holder has a quorum without that voter. The exception
+// applies only when the new holder loses that quorum.
+func TestMissedReleaseOutsideTheQuorum(t *testing.T) {
+	const hold = 10 * time.Second
+	setup := Setup{Hosts: 4, Groups: 1}
+	moveAcrossACut := func(w *World) (holder, informed *Host, holdEndsAt time.Time) {
+		holder, former := w.Leader(), w.learner()
+		followers := w.Hosts(holder, former)
+		w.Move("g1", former)
+		holdEndsAt = time.Now().Add(hold)
+		restartHold(w, former, hold)
+		w.Sleep(state.LAN.Renew)
+		w.CutDirection([]*Host{former}, followers[1:])
+		w.Sleep(2 * state.LAN.Lease)
+		w.Move("g1", holder)
+		return holder, followers[0], holdEndsAt
+	}
+	t.Run("downtime after the move is reported", func(t *testing.T) {
+		Play(t, setup, func(w *World) {
+			moveAcrossACut(w)
+			w.setBlackout()
+			w.expectReport("has been down for", state.LAN.Lease)
+		})
+	})
+	t.Run("an interruption without that quorum is accepted", func(t *testing.T) {
+		Play(t, setup, func(w *World) {
+			holder, informed, holdEndsAt := moveAcrossACut(w)
+			w.Sleep(2 * state.LAN.Lease)
+			w.CutDirection([]*Host{holder}, []*Host{informed})
+			w.Within(state.LAN.Lease, "the new holder stops serving g1", func() bool { return !holder.Holds("g1") })
+			w.HeldWithin(time.Until(holdEndsAt) + state.LAN.Renew)
 		})
 	})
 }

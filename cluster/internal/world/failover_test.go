@@ -156,8 +156,8 @@ func TestLeaderSkipsASuspectSuccessorDuringPause(t *testing.T) {
 	})
 }
 
-// An operator takes a holder out of service during a pause. The only node that can take over hangs briefly at that moment,
-// and still gets the group.
+// An operator drains or removes a holder during a pause, just when its only successor hangs briefly. The successor must get
+// the group as soon as it responds again.
 func TestOnlySuccessorHangsDuringPause(t *testing.T) {
 	for name, request := range map[string]func(leader, holder *Host){
 		"remove": func(leader, holder *Host) { try(leader, api.RemoveRequest{Node: holder.Name, Force: true}) },

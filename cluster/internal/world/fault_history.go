@@ -70,7 +70,7 @@ type hostHistory struct {
 	diskFailedAt time.Time // the member could not write, and so had to restart without committing a handover
 	startedAt    time.Time // the current member started
 	ranAt        time.Time // any member was running
-	replayingAt  time.Time // no member had replayed the log
+	replayingAt  time.Time // the host had no running member, or its member was still replaying the log
 
 	amnesiaAt      time.Time     // the voter lost track of its grants, by a boot, a suspension or a recovery
 	waitsUntil     time.Time     // the end of the longest lease that the voter may have granted before that
@@ -250,7 +250,8 @@ func (w *World) excuseReturningVoter(formerVoters []string) {
 	w.allowFailover()
 }
 
-// isFailingOverSince reports whether a failover is in progress, or a group is still down whose failover was due after since.
+// isFailingOverSince reports whether a failover is in progress now, or whether one that was not yet due at the given time
+// has still not brought its group back.
 func (w *World) isFailingOverSince(since time.Time) bool {
 	if w.history.leasesExpireAt.After(time.Now()) {
 		return true
@@ -427,9 +428,9 @@ func (h *Host) sampleClaimants(now time.Time) {
 	}
 }
 
-// sampleLeaseLoss follows a host whose lease expires although a quorum has just become reachable. A voter grants nothing
-// before the host has started a session with it, which takes two round trips, so the loss of quorum lasts that much longer.
-// The histories of all hosts must be up to date.
+// sampleLeaseLoss extends the loss of quorum of a host whose lease expires although a quorum has just become reachable. A
+// voter grants nothing before the host has started a session with it, which takes two round trips. The histories of all
+// hosts must be up to date.
 func (h *Host) sampleLeaseLoss(now time.Time) {
 	history := &h.faults
 	hasLease := h.memberStatus().hasLease
@@ -494,9 +495,9 @@ func (h *Host) sampleClocks(now time.Time) {
 	}
 }
 
-// sampleStartupWait records how long a voter may wait. It decides that when it has registered, from its disk and the log.
-// A suspension during the wait starts it again, with the same length. A restarted daemon continues the wait, and only one
-// that starts without the saved grants decides anew.
+// sampleStartupWait records when a voter's startup wait ends at the latest. The voter computes the length of the wait from its
+// disk and the log, once it has registered. A suspension restarts the wait with the same length. A restarted daemon
+// continues the wait of its predecessor, and computes a new length only if it finds no saved grants.
 func (h *Host) sampleStartupWait(status memberStatus) {
 	history := &h.faults
 	startsWithoutGrants := history.startedAt.After(history.sampledAt) && !history.amnesiaAt.Before(history.startedAt)
@@ -518,8 +519,9 @@ func (h *Host) sampleStartupWait(status memberStatus) {
 	}
 }
 
-// sampleGrantedLease follows a change to a faster profile. The log forgets the former lease when no node relies on it any more,
-// but a voter does so only when it notices that its grants of that length have expired.
+// sampleGrantedLease records the longest lease for which a voter may still have a grant. After a change to a faster profile,
+// the log lowers its longest lease as soon as no node relies on the former one. The voter lowers its own value later, when
+// its grants of the former length have expired.
 func (h *Host) sampleGrantedLease(now time.Time) {
 	if h.isFrozen() {
 		return

@@ -378,6 +378,15 @@ func TestMembershipChangesWithARemoteVoter(t *testing.T) {
 	}
 }
 
+// useFastProfileWithDistantWitness delays the witness's packets by latency in each direction, selects the profile `fast` and
+// moves g1 to holder.
+func useFastProfileWithDistantWitness(w *World, holder, witness *Host, latency time.Duration) {
+	w.Delay(w.Hosts(witness), []*Host{witness}, latency)
+	w.Delay([]*Host{witness}, w.Hosts(witness), latency)
+	setProfile(w, holder, state.Fast)
+	w.Move("g1", holder)
+}
+
 // If a round trip to a quorum takes more than an eighth of a lease, the holder's fence can close during a change of the voters,
 // especially if the holder's system time runs fast. The same host serves again as soon as a renewal succeeds.
 func TestMembershipChangeWithADistantWitness(t *testing.T) {
@@ -385,11 +394,8 @@ func TestMembershipChangeWithADistantWitness(t *testing.T) {
 	const latency = 30 * time.Millisecond
 	Play(t, pairWithWitness, func(w *World) {
 		holder, standby, witness := w.Host("a"), w.Host("b"), w.Host("c")
-		w.Delay(w.Hosts(witness), []*Host{witness}, latency)
-		w.Delay([]*Host{witness}, w.Hosts(witness), latency)
 		holder.SetClockRates(1, 1.1)
-		setProfile(w, holder, state.Fast)
-		w.Move("g1", holder)
+		useFastProfileWithDistantWitness(w, holder, witness, latency)
 
 		for offset := time.Duration(0); offset < state.Fast.Renew; offset += state.Fast.Renew / 20 {
 			for _, role := range []string{"learner", "voter"} {
