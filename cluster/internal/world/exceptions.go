@@ -141,7 +141,8 @@ func (w *World) missedReleaseExcuse(voter, claimant *Host, g *groupHistory) excu
 	view := w.history.view
 	var until time.Time
 	for _, other := range w.hosts {
-		// This reads the newest state, because the same cut may keep the move from the other host's own view.
+		// The cut link may also keep the other host from learning that the group has moved. The assignment therefore comes
+		// from the newest committed state, not from that host's copy.
 		isAssigned := view.Assignments[g.spec.Name].Holder == other.Name
 		if other == claimant || isAssigned || !mayHaveExtendedGrant(other, g) {
 			continue
@@ -166,9 +167,9 @@ func isReleaseOverdue(h *Host, g *groupHistory) bool {
 	})
 }
 
-// refusingQuorumExcuse returns until when every quorum that a host reaches has a voter that refuses a group, because that
-// voter is in its startup wait or has missed a release. Such a host has a lease, so it keeps what the other voters have
-// granted to it.
+// refusingQuorumExcuse returns until when every quorum that a host reaches has a voter that refuses to grant a group. A voter
+// refuses during its startup wait, or if it has missed the group's release by another host. The host still renews its
+// lease in that time, so the grants that it has from the remaining voters do not expire.
 func (w *World) refusingQuorumExcuse(h *Host, g *groupHistory) excuse {
 	var refusals []excuse
 	for _, quorum := range w.history.quorums {
@@ -289,7 +290,8 @@ func (w *World) grantExcuse(h *Host, g *groupHistory) excuse {
 	})
 }
 
-// firstQuorumExcuse returns until when a host is apart from every quorum in which excuseOf excuses no voter.
+// firstQuorumExcuse returns the earliest time at which some quorum can be expected to grant a host's request. The host must
+// reach all voters of that quorum, and the excuse that excuseOf returns for each of them must have ended.
 func (w *World) firstQuorumExcuse(h *Host, excuseOf func(voter *Host) excuse) excuse {
 	first := lostQuorum.after(time.Now(), time.Hour)
 	for _, quorum := range w.history.quorums {

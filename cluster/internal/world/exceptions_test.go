@@ -559,8 +559,8 @@ func TestRestartKeepsTheLengthOfStartupWait(t *testing.T) {
 	})
 }
 
-// After a change to a faster profile, the log forgets the former lease as soon as no node relies on it. A voter keeps its
-// grants of that length until they expire, so a suspension in that time makes it wait for the former lease.
+// After a change to a faster profile, the log lowers its longest lease as soon as no node relies on the former one. A voter
+// may still have grants of the former length. If it is suspended before they expire, its startup wait has that length.
 func TestSuspensionSoonAfterAFasterProfile(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		leader, laggard := w.Leader(), w.learner()
@@ -602,8 +602,9 @@ func TestSuspensionLongAfterAFasterProfile(t *testing.T) {
 	})
 }
 
-// A restarted daemon may obtain the default lease and replay its log between two readings of its status. That lease delays
-// a failover all the same.
+// A restarted daemon requests the default lease until it has replayed its log. The replay can be so short that the
+// simulator, which polls the daemon's status, never sees the two together. The availability check must still allow a
+// failover to take as long as the default lease.
 func TestInitialLeaseOutlastsTheReplay(t *testing.T) {
 	const hold = 1300 * time.Millisecond // While the log records a hold, the voters grant the default lease in full.
 	setup := Setup{Hosts: 3, Groups: 1, LogBytes: 4 << 10}
@@ -893,8 +894,9 @@ func TestDistantWitnessReturnsTooLate(t *testing.T) {
 	})
 }
 
-// A voter that is cut off from a holder during a restart-hold never learns that the holder has released a group. A new
-// holder whose quorum needs that voter has to wait until the hold ends.
+// During a restart-hold, the voters grant the holder an extended lease. If the link to one voter is then cut and the group
+// moves, that voter misses the release and keeps its grant. A new holder whose quorum needs that voter has to wait until the
+// hold ends.
 func TestVoterMissesAReleaseDuringRestartHold(t *testing.T) {
 	const hold = 5 * time.Second
 	moveAcrossACut := func(w *World) (holdEndsAt time.Time) {

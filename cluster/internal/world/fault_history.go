@@ -79,8 +79,8 @@ type hostHistory struct {
 	unregisteredAt time.Time     // the node's own log did not name its process
 	hasSavedGrants bool          // a process of this boot has registered, and so leaves its grants to the next one
 
-	grantedLease time.Duration // of the slowest profile under which the voter may still have a grant
-	grantedAt    time.Time     // the log last permitted that lease while the voter was running
+	grantedLease time.Duration // the longest lease for which one of the voter's grants may still be running
+	grantedAt    time.Time     // the voter could last grant a lease of that length
 
 	isOutdated    bool      // the node does not know the current voters
 	outdatedSince time.Time // when that last began
@@ -388,10 +388,12 @@ func (h *Host) sampleFaults(now time.Time) {
 	h.sampleClocks(now)
 }
 
-// hasInitialLease reports whether a daemon has been granted more than the lease of the current profile before it had replayed
-// its log. A single voter can delay a failover with such a grant, even if the others have shortened the request.
+// hasInitialLease reports whether a daemon that has just started may have a longer lease than the current profile allows.
+//
+// Until a daemon has replayed its log, it does not know the profile and requests the default lease. One voter that grants
+// this lease in full can delay a failover, even if the other voters grant a shorter one.
 func (h *Host) hasInitialLease(status memberStatus) bool {
-	// The grant and the replay can both happen between two readings of the status.
+	// The simulator only polls the status, so a daemon can obtain the lease and finish its replay between two polls.
 	wasReplaying := time.Since(h.faults.replayingAt) <= statusInterval
 	if !wasReplaying || status.leaseLeft <= 0 {
 		return false

@@ -24,8 +24,7 @@ func farWitness(t *testing.T, scenario func(w *World, holder, other, witness *Ho
 	t.Helper()
 	Play(t, pairWithWitness, func(w *World) {
 		a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
-		w.Delay([]*Host{witness}, []*Host{a, b}, 50*time.Millisecond)
-		w.Delay([]*Host{a, b}, []*Host{witness}, 50*time.Millisecond)
+		w.delayBothWays([]*Host{witness}, []*Host{a, b}, 50*time.Millisecond)
 		w.Move("g1", a)
 		scenario(w, a, b, witness)
 	})
@@ -204,4 +203,10 @@ func (w *World) failFor(d time.Duration, fault func(*World, *Host) (repair func(
 	for _, repair := range repairs {
 		repair()
 	}
+}
+
+// delayBothWays delays the packets between two sets of hosts by latency in each direction.
+func (w *World) delayBothWays(some, others []*Host, latency time.Duration) {
+	w.Delay(some, others, latency)
+	w.Delay(others, some, latency)
 }

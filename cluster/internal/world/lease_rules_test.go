@@ -233,8 +233,7 @@ func TestShorterProfileWithADistantWitness(t *testing.T) {
 			witness := []*Host{w.Host("c")}
 			w.Move("g1", holder)
 			setProfile(w, holder, state.WAN)
-			w.Delay(w.fullNodes(), witness, 45*time.Millisecond)
-			w.Delay(witness, w.fullNodes(), 45*time.Millisecond)
+			w.delayBothWays(w.fullNodes(), witness, 45*time.Millisecond)
 			w.Sleep(5*time.Second + phase*25*time.Millisecond)
 			w.Host("b").PowerOff()
 			w.Host("b").Start()

@@ -42,8 +42,7 @@ func TestLeaderDiesDuringPromotion(t *testing.T) {
 	for after := 5 * latency / 2; after < 5*latency; after += latency {
 		Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 			learner, leader := w.learner(), w.Leader()
-			w.Delay(w.Hosts(learner), []*Host{learner}, latency)
-			w.Delay([]*Host{learner}, w.Hosts(learner), latency)
+			w.delayBothWays(w.Hosts(learner), []*Host{learner}, latency)
 			w.promote(learner)
 			w.Sleep(after)
 			leader.PowerOff()
@@ -324,8 +323,7 @@ func TestSingleVoterPromotesRemoteWitness(t *testing.T) {
 	const latency = 15 * time.Millisecond
 	Play(t, pairWithWitness, func(w *World) {
 		holder, standby, witness := w.Host("a"), w.Host("b"), w.Host("c")
-		w.Delay(w.Hosts(witness), []*Host{witness}, latency)
-		w.Delay([]*Host{witness}, w.Hosts(witness), latency)
+		w.delayBothWays(w.Hosts(witness), []*Host{witness}, latency)
 		witness.SlowDisk(5 * time.Millisecond)
 		setProfile(w, holder, state.Fast)
 		w.Move("g1", holder)
@@ -358,8 +356,7 @@ func TestMembershipChangesWithARemoteVoter(t *testing.T) {
 			if isLeaderRemote {
 				remote = leader
 			}
-			w.Delay(w.Hosts(remote), []*Host{remote}, latency)
-			w.Delay([]*Host{remote}, w.Hosts(remote), latency)
+			w.delayBothWays(w.Hosts(remote), []*Host{remote}, latency)
 			holder.SlowDisk(10 * time.Millisecond)
 			setProfile(w, holder, state.Fast)
 
@@ -378,11 +375,10 @@ func TestMembershipChangesWithARemoteVoter(t *testing.T) {
 	}
 }
 
-// useFastProfileWithDistantWitness delays the witness's packets by latency in each direction, selects the profile `fast` and
-// moves g1 to holder.
+// useFastProfileWithDistantWitness sets up a cluster whose lease is short compared with the round trip to its witness.
+// latency is the one-way delay to and from the witness. Afterwards, holder serves g1.
 func useFastProfileWithDistantWitness(w *World, holder, witness *Host, latency time.Duration) {
-	w.Delay(w.Hosts(witness), []*Host{witness}, latency)
-	w.Delay([]*Host{witness}, w.Hosts(witness), latency)
+	w.delayBothWays(w.Hosts(witness), []*Host{witness}, latency)
 	setProfile(w, holder, state.Fast)
 	w.Move("g1", holder)
 }
