@@ -395,9 +395,10 @@ func (d *decider) isFrozen(set []*state.Group) bool {
 		a := d.state.Assignments[g.Name]
 		holder := d.state.Nodes[a.Holder]
 		if !isAssigned {
-			holder = d.state.Nodes[a.Last] // The request may have found no eligible node at first.
+			// The holder may have failed before the request, or the request may have found no eligible node at first.
+			holder = d.state.Nodes[a.Last]
 		}
-		if holder.Live() && (holder.Drained || holder.Leaving || holder.IsWitness()) {
+		if holder != nil && (holder.Drained || holder.Leaving || holder.IsWitness()) {
 			return false
 		}
 	}

@@ -33,6 +33,9 @@ func TestPaused(t *testing.T) {
 	lastHolderIsDrained := newCluster(2).paused().group("web", "").last("web", "n1")
 	lastHolderIsDrained.Nodes["n1"].Drained = true
 	lastHolderIsDrained.Assignments["web"].Reason = state.Reason{Cause: state.NodeDrained, Node: "n1", Detail: "it is drained"}
+	failedHolderIsDrained := newCluster(2).paused().group("web", "").last("web", "n1")
+	failedHolderIsDrained.Nodes["n1"].Incarnation = ""
+	failedHolderIsDrained.Nodes["n1"].Drained = true
 	witness := newCluster(2).paused().group("web", "n1")
 	witness.Nodes["n1"].Wanted = state.Witness
 	for _, tt := range []struct {
@@ -66,6 +69,7 @@ func TestPaused(t *testing.T) {
 		{"a suspect successor is not awaited", suspectSuccessor, "web>n3 n1 is leaving the cluster"},
 		{"a suspect successor is awaited if no other node is eligible", onlySuccessorIsSuspect, ""},
 		{"a drain that found no successor is completed later", lastHolderIsDrained, "web>n2 n1 is drained"},
+		{"a drain moves the groups of a failed holder", failedHolderIsDrained, "web>n2 n1 stopped responding"},
 		{"a new witness gives up its groups", witness, "web>n2 n1 is a witness"},
 		{"a partly unassigned set stays as it is",
 			newCluster(2).paused().group("a", "n1", together("s")).group("b", "", together("s")).last("b", "n3"), ""},

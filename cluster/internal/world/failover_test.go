@@ -185,6 +185,28 @@ func TestOnlySuccessorHangsDuringPause(t *testing.T) {
 	}
 }
 
+// A pause keeps the group of a failed holder down, until an operator drains or removes that holder.
+func TestFailedHolderGivesUpItsGroupDuringPause(t *testing.T) {
+	for name, request := range map[string]func(leader, holder *Host){
+		"remove": func(leader, holder *Host) { mustCall(leader, api.RemoveRequest{Node: holder.Name}) },
+		"drain":  func(leader, holder *Host) { mustCall(leader, api.DrainRequest{Node: holder.Name, On: true}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, threeHosts, func(w *World) {
+				leader, holder, _ := roles(w)
+				mustCall(leader, api.PauseRequest{On: true})
+				holder.PowerOff()
+				w.Sleep(recoveryTime)
+				if successor := w.Holder("g1"); successor != nil {
+					w.Fail("%s has taken over during the pause", successor.Name)
+				}
+				request(leader, holder)
+				w.HeldWithin(failover)
+			})
+		})
+	}
+}
+
 // However a standby fails, the holder keeps serving, and the group can still be moved.
 func TestStandbyFails(t *testing.T) {
 	need.Time(t)
