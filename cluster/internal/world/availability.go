@@ -94,6 +94,9 @@ type placeHistory struct {
 	assignment    *state.Assignment
 	probedAt      time.Time
 
+	// grantedAt is the last time at which the host may have had each voter's grant for the group.
+	grantedAt map[*Host]time.Time
+
 	prepareFailures int // in a row
 	backsOffUntil   time.Time
 }
@@ -382,6 +385,44 @@ func (w *World) followPlace(h *Host, g *groupHistory) {
 	if isNext || h == g.holder || h.runsHookFor(g.address) {
 		own.firstInLineAt = now
 	}
+	for _, voter := range w.hosts {
+		w.followGrant(voter, h, g)
+	}
+}
+
+// followGrant records whether a voter may have granted a group to a host. That is possible if the host is first in line,
+// unless another host keeps the voter's grant. The grant then lasts for as long as a cut link keeps the release from
+// reaching the voter.
+func (w *World) followGrant(voter, h *Host, g *groupHistory) {
+	now := time.Now()
+	own := g.hosts[h]
+
+	isGrantedToAnother := g.holder != h && w.holderKeepsGrant(voter, g)
+	mayObtainGrant := own.firstInLineAt.Equal(now) && !isGrantedToAnother
+
+	hadGrant := now.Sub(own.grantedAt[voter]) <= w.history.view.Profile.Renew+w.margin()
+	isCutOff := now.Sub(w.cutAt(h, []*Host{voter})) <= checkInterval
+	mayMissRelease := hadGrant && isCutOff
+
+	if !mayObtainGrant && !mayMissRelease {
+		return
+	}
+	if own.grantedAt == nil {
+		own.grantedAt = map[*Host]time.Time{}
+	}
+	own.grantedAt[voter] = now
+}
+
+// holderKeepsGrant reports whether a voter must still be granting a group to its last holder. That is the case if the
+// holder has been assigned, eligible and in contact with the voter for longer than a lease.
+func (w *World) holderKeepsGrant(voter *Host, g *groupHistory) bool {
+	view := w.history.view
+	holder := g.holder
+	if holder == nil || view.Assignments[g.spec.Name].Holder != holder.Name {
+		return false
+	}
+	lastReason := latest(g.reassignedAt, w.ineligibleAt(holder, g), w.apartAt(holder, []*Host{voter}))
+	return time.Since(lastReason) > view.Profile.Lease
 }
 
 func sameButForPriority(a, b *state.Group) bool {

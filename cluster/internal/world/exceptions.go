@@ -147,7 +147,8 @@ func (w *World) missedReleaseExcuse(voter, claimant *Host, g *groupHistory) excu
 		if other == claimant || isAssigned || !mayHaveExtendedGrant(other, g) {
 			continue
 		}
-		learnsAt := w.cutAt(other, []*Host{voter}).Add(view.Profile.Renew)
+		missedAt := earliest(w.cutAt(other, []*Host{voter}), g.hosts[other].grantedAt[voter])
+		learnsAt := missedAt.Add(view.Profile.Renew)
 		until = latest(until, earliest(learnsAt, w.restartHoldEnd(other)))
 	}
 	return excuse{diedDuringHold, until}

@@ -959,3 +959,34 @@ func TestMissedReleaseOutsideTheQuorum(t *testing.T) {
 		})
 	})
 }
+
+// A host in a restart-hold is cut off from a voter, but has no grant from that voter. The voter cannot miss a release, so
+// the availability check must still report downtime.
+func TestCutDuringRestartHoldWithoutAGrant(t *testing.T) {
+	const hold = 30 * time.Second
+	expectNoException := func(w *World, holder, other *Host) {
+		w.Sleep(2 * state.LAN.Lease)
+		w.CutPath(holder, other)
+		w.Sleep(4 * state.LAN.Lease)
+		w.setBlackout()
+		w.expectReport("10.0.1.1", 2*handoverTime)
+	}
+	t.Run("the host is only next in line", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			leader, holder, _ := roles(w)
+			w.Sleep(placementTime)
+			successor := w.Host(leader.Node().RunningMember().View().Assignments["g1"].Next[0])
+			restartHold(w, successor, hold)
+			expectNoException(w, holder, successor)
+		})
+	})
+	t.Run("the host has released the group before the cut", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			_, former, holder := roles(w)
+			restartHold(w, former, hold)
+			w.Sleep(state.LAN.Lease)
+			w.Move("g1", holder)
+			expectNoException(w, holder, former)
+		})
+	})
+}
