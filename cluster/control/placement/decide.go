@@ -398,7 +398,12 @@ func (d *decider) isFrozen(set []*state.Group) bool {
 			// The holder may have failed before the request, or the request may have found no eligible node at first.
 			holder = d.state.Nodes[a.Last]
 		}
-		if holder != nil && (holder.Drained || holder.Leaving || holder.IsWitness()) {
+		if holder == nil {
+			continue
+		}
+		// A failed node also leaves when it replaces its own damaged data directory, which no operator has requested.
+		leavesOnRequest := holder.Leaving && holder.Live()
+		if holder.Drained || holder.IsWitness() || leavesOnRequest {
 			return false
 		}
 	}

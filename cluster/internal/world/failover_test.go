@@ -185,26 +185,33 @@ func TestOnlySuccessorHangsDuringPause(t *testing.T) {
 	}
 }
 
-// A pause keeps the group of a failed holder down, until an operator drains or removes that holder.
-func TestFailedHolderGivesUpItsGroupDuringPause(t *testing.T) {
-	for name, request := range map[string]func(leader, holder *Host){
-		"remove": func(leader, holder *Host) { mustCall(leader, api.RemoveRequest{Node: holder.Name}) },
-		"drain":  func(leader, holder *Host) { mustCall(leader, api.DrainRequest{Node: holder.Name, On: true}) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			Play(t, threeHosts, func(w *World) {
-				leader, holder, _ := roles(w)
-				mustCall(leader, api.PauseRequest{On: true})
-				holder.PowerOff()
-				w.Sleep(recoveryTime)
-				if successor := w.Holder("g1"); successor != nil {
-					w.Fail("%s has taken over during the pause", successor.Name)
-				}
-				request(leader, holder)
-				w.HeldWithin(failover)
-			})
-		})
-	}
+// A pause keeps the group of a failed holder down, until an operator drains that holder.
+func TestDrainOfFailedHolderDuringPause(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		leader, holder, _ := roles(w)
+		mustCall(leader, api.PauseRequest{On: true})
+		holder.PowerOff()
+		w.Sleep(recoveryTime)
+		if successor := w.Holder("g1"); successor != nil {
+			w.Fail("%s has taken over during the pause", successor.Name)
+		}
+		mustCall(leader, api.DrainRequest{Node: holder.Name, On: true})
+		w.HeldWithin(failover)
+	})
+}
+
+// A holder with a damaged data directory leaves the cluster and joins it again by itself. No operator has asked for a
+// move, so a pause keeps the group for that holder.
+func TestHolderReplacesItselfDuringPause(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		leader, holder, _ := roles(w)
+		mustCall(leader, api.PauseRequest{On: true})
+		damageVoterFile(holder)
+		w.Within(time.Minute, "g1 is served again", func() bool { return w.Holder("g1") != nil })
+		if successor := w.Holder("g1"); successor != holder {
+			w.Fail("%s has taken over during the pause", successor.Name)
+		}
+	})
 }
 
 // However a standby fails, the holder keeps serving, and the group can still be moved.
