@@ -124,7 +124,11 @@ func (w *World) newestLogIfNoElection(rolledBack *Host) *Host {
 
 // RestoreDataDir replaces the data directory of a stopped daemon with a snapshot, and starts the daemon.
 func (h *Host) RestoreDataDir(to Snapshot) {
-	h.world.fault(func() { h.lostData = true }, "the data directory of %s is restored from a snapshot", h.Name)
+	recordRollback := func() {
+		h.lostData = true
+		h.hasUnnoticedRollback = true
+	}
+	h.world.fault(recordRollback, "the data directory of %s is restored from a snapshot", h.Name)
 	h.insert(h.disk.next())
 	h.disk.write(to.files)
 	h.Start()

@@ -354,6 +354,7 @@ func (h *Host) sampleFaults(now time.Time) {
 	if h.lostData && isUp && status.registered && status.mayGrant && !leadsOwnLog {
 		h.lostData = false
 	}
+	h.sampleLateRollback(status)
 	mark(&history.lostDataAt, h.lostData)
 	mark(&history.couldReceiveAt, h.udpBlocked == 0)
 	mark(&history.nonVoterAt, !h.world.history.view.Votes(h.Name))
@@ -405,6 +406,20 @@ func (h *Host) hasInitialLease(status memberStatus) bool {
 		return isOtherVoter && (!voter.caughtUp || voter.view.MaxLeaseOf(h.Name) > view.Profile.Lease)
 	}
 	return status.leaseLeft > view.Profile.Lease || slices.ContainsFunc(h.world.hosts, permitsLongerLease)
+}
+
+// sampleLateRollback marks a node's data as lost again if the node learns of its rollback only after it has rejoined. That can
+// happen after a start in a partition; see storage/README.md. Only the first discovery of a rollback counts, so the check
+// still reports a node that stops granting leases a second time.
+func (h *Host) sampleLateRollback(status memberStatus) {
+	if !h.hasUnnoticedRollback || !status.rolledBack {
+		return
+	}
+	h.hasUnnoticedRollback = false
+	if !h.lostData {
+		h.lostData = true
+		h.world.allowFailover()
+	}
 }
 
 // sampleClaimants follows the first moments of a new voter. Until the holder's next renewal arrives, that voter may grant a

@@ -53,6 +53,8 @@ type Host struct {
 	lostData      bool     // the disk has been rolled back or damaged, and the node has not rejoined yet
 	backup        Snapshot // an earlier state of the disk, for random schedules
 
+	hasUnnoticedRollback bool // the disk has been rolled back, and the node has not learned of that yet
+
 	// These count the active faults of each kind; see network_faults.go.
 	tcpBlocked     int
 	connectBlocked int

@@ -23,6 +23,7 @@ type memberStatus struct {
 	leadsSince   time.Time // zero unless the node is the leader
 	logEnd       consensus.LogPosition
 	mayGrant     bool
+	rolledBack   bool // the node knows of a rollback of its disk, and has not recovered from it
 	isOnlyVoter  bool // according to its own log
 	diskFailed   bool
 	diverged     bool
@@ -87,6 +88,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		registered:   previous.registered || m.Self.IsRegisteredIn(view),
 		caughtUp:     m.Raft.CaughtUp(),
 		mayGrant:     m.Raft.MayPromise(),
+		rolledBack:   m.Raft.RolledBack() != nil,
 		isOnlyVoter:  m.Raft.IsOnlyVoter(),
 		diskFailed:   m.Raft.DiskErr() != nil,
 		diverged:     m.Raft.Diverged() != nil,

@@ -76,6 +76,44 @@ func TestRolledBackVoterRejoinsSoonAfterAPartition(t *testing.T) {
 	}
 }
 
+// A voter is rolled back during a partition, and catches up before it next queries its peers. One peer then fails, and the
+// other reveals the rollback. The voter grants no leases until the failed peer responds too; see storage/README.md.
+func TestRollbackIsNoticedAfterCatchingUp(t *testing.T) {
+	noticeLate := func(w *World) (failed *Host) {
+		leader, holder, voter := roles(w)
+		backup := outdatedBackup(w, voter)
+		reconnect := w.Isolate(voter)
+		voter.RollBack(backup)
+		// The voter queries its peers for 2 s after its start, and then every 5 s. The partition heals just after the first
+		// of these later queries has timed out.
+		w.Sleep(7700 * time.Millisecond)
+		reconnect()
+		w.Within(3*time.Second, "the voter has rejoined", func() bool { return mayGrant(voter) })
+		leader.PowerOff()
+		w.stays("g1", holder, time.Second)
+		w.Within(6*time.Second, "the holder loses its quorum", func() bool { return !holder.Holds("g1") })
+		return leader
+	}
+	t.Run("downtime until the peer returns is accepted", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			failed := noticeLate(w)
+			w.Sleep(recoveryTime)
+			failed.Start()
+			w.Rejoined()
+		})
+	})
+	t.Run("later downtime is reported", func(t *testing.T) {
+		Play(t, threeHosts, func(w *World) {
+			failed := noticeLate(w)
+			failed.Start()
+			w.Rejoined()
+			w.Sleep(recoveryTime)
+			w.blink(w.Holder("g1"))
+			w.expectReport("although it is healthy", 2*handoverTime)
+		})
+	})
+}
+
 // A voter recovers from a rollback. Later it loses its lease, falls behind, and asks its peers whether it was removed. Their
 // responses mention the old rollback again, which must not stop the voter from granting leases.
 func TestRecoveryFromARollbackLasts(t *testing.T) {
