@@ -10,6 +10,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/e2e/need"
 )
@@ -988,5 +989,31 @@ func TestCutDuringRestartHoldWithoutAGrant(t *testing.T) {
 			w.Move("g1", holder)
 			expectNoException(w, holder, former)
 		})
+	})
+}
+
+// A voter's machine is paused soon after it has booted, and the voter learns only afterwards that it must wait for a
+// restart-hold. The wait counts from the boot by the voter's clock, which has stood still during the pause.
+func TestPauseBeforeTheStartupWaitIsKnown(t *testing.T) {
+	const hold, pause = 10 * time.Second, 3 * time.Second
+	Play(t, threeHosts, func(w *World) {
+		_, holder, voter := roles(w)
+		voter.PowerOff()
+		reconnect := w.Isolate(voter)
+		voter.Start()
+		wait := promise.Timing{Margin: state.LAN.Margin}.PromiseDuration(hold)
+		waitEndsAt := time.Now().Add(pause + wait)
+		w.Sleep(state.LAN.Renew)
+		voter.Pause()
+		w.Sleep(pause)
+		voter.Resume()
+		restartHold(w, holder, hold)
+		reconnect()
+
+		w.Sleep(time.Until(waitEndsAt) - statusInterval)
+		if voter.Node().RunningMember().Lease.Status().PastStartupWait {
+			w.Fail("%s has not waited for the restart-hold", voter.Name)
+		}
+		w.expectExceptionIsAboutToEnd(voter)
 	})
 }

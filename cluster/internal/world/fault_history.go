@@ -73,7 +73,8 @@ type hostHistory struct {
 	replayingAt  time.Time // the host had no running member, or its member was still replaying the log
 
 	amnesiaAt      time.Time     // the voter lost track of its grants, by a boot, a suspension or a recovery
-	waitsUntil     time.Time     // the end of the longest lease that the voter may have granted before that
+	postponedTo    time.Time     // the result of waitsFrom when the voter's machine was last paused
+	waitsUntil     time.Time     // the end of the longest lease that the voter may have granted before amnesiaAt
 	waitsFor       time.Duration // the length of that lease
 	hadWaitedAt    time.Time     // the voter was registered, and past that wait
 	unregisteredAt time.Time     // the node's own log did not name its process
@@ -111,6 +112,10 @@ type hostHistory struct {
 	holdIndex     uint64     // of the command that last began or cancelled one
 	holdChangedAt time.Time
 }
+
+// waitsFrom returns the time from which a voter's startup wait counts. That is amnesiaAt, plus the time for which the
+// voter's clock has stood still since then.
+func (f *hostHistory) waitsFrom() time.Time { return latest(f.amnesiaAt, f.postponedTo) }
 
 // holdPeriod is the time for which the log permits a node an extended lease.
 type holdPeriod struct {
@@ -500,6 +505,9 @@ func (h *Host) sampleClocks(now time.Time) {
 	history := &h.faults
 	elapsed := min(now.Sub(history.sampledAt), checkInterval)
 	history.sampledAt = now
+	if h.isPaused() {
+		history.postponedTo = history.waitsFrom().Add(elapsed)
+	}
 	if h.isPaused() && history.waitsUntil.After(now) {
 		history.waitsUntil = history.waitsUntil.Add(elapsed)
 	}
@@ -532,7 +540,7 @@ func (h *Host) sampleStartupWait(status memberStatus) {
 		// The node may pass through the newest state between two readings of its status.
 		inLog := max(h.world.history.view.MaxLeaseInUse(), h.world.briefHold())
 		history.waitsFor = max(history.waitsFor, history.grantedLease, status.maxLease, inLog)
-		history.waitsUntil = latest(history.waitsUntil, history.amnesiaAt.Add(h.world.grantTime(history.waitsFor)))
+		history.waitsUntil = latest(history.waitsUntil, history.waitsFrom().Add(h.world.grantTime(history.waitsFor)))
 	}
 }
 
