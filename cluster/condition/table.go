@@ -266,7 +266,7 @@ var table = []Definition{
 	{
 		Code: Paused, Severity: Warning,
 		Message: "Automatic failover is paused",
-		Remedy:  "Run `vipctl resume`.",
+		Remedy:  "Run `vipctl resume`. To move a group without ending the pause, run `vipctl move` or `vipctl drain`.",
 	},
 	{
 		Code: NoGroups, Severity: Warning,
