@@ -39,7 +39,8 @@ with its old data again. vipd cannot verify this. If the majority is alive and m
 from this node, recovery causes split brain until the partition ends.
 
 The groups of lost nodes are taken over after the longest possible lease, which is one minute. If
-the nodes have already been down for some time, pass it with --down-for to shorten the wait.
+the nodes have already been down for some time, pass it with --down-for to shorten the wait. A pause
+outlasts the recovery and can keep these groups down; end it with vipctl resume.
 
 Changes that the lost majority had committed but not replicated to this node are lost.`,
 		Example: `  vipctl recover
