@@ -391,7 +391,7 @@ func (w *World) followPlace(h *Host, g *groupHistory) {
 }
 
 // followGrant records whether a voter may have granted a group to a host. That is possible if the host is first in line,
-// unless another host keeps the voter's grant. The grant then lasts for as long as a cut link keeps the release from
+// unless another host still has the voter's grant. The grant then lasts for as long as a cut link prevents the release from
 // reaching the voter.
 func (w *World) followGrant(voter, h *Host, g *groupHistory) {
 	now := time.Now()

@@ -57,6 +57,13 @@ const syncsPerPlacement = 16
 // hangingSync is the latency of a sync from which an election may not finish within its timeout.
 const hangingSync = 400 * time.Millisecond
 
+// lateQueryTime is how long after the end of a partition a node may learn of its rollback; see storage/README.md.
+const lateQueryTime = 6 * time.Second
+
+// slowestQueryDelay is the one-way delay up to which that node's query surely finishes within its timeout of 500 ms. The
+// query needs a new TLS connection, and so takes several round trips.
+const slowestQueryDelay = 50 * time.Millisecond
+
 // An excuse says until when an exception applies. That is a fixed time after its condition last held, so it moves on
 // while the condition lasts.
 type excuse struct {

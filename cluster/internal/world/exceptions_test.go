@@ -604,8 +604,8 @@ func TestSuspensionLongAfterAFasterProfile(t *testing.T) {
 }
 
 // A restarted daemon requests the default lease until it has replayed its log. The replay can be so short that the
-// simulator, which polls the daemon's status, never sees the two together. The availability check must still allow a
-// failover to take as long as the default lease.
+// simulator, which polls the daemon's status, never sees the lease during the replay. The availability check must still
+// allow a failover to take as long as the default lease.
 func TestInitialLeaseOutlastsTheReplay(t *testing.T) {
 	const hold = 1300 * time.Millisecond // While the log records a hold, the voters grant the default lease in full.
 	setup := Setup{Hosts: 3, Groups: 1, LogBytes: 4 << 10}

@@ -30,7 +30,9 @@ type faultHistory struct {
 	worstQuality LinkQuality
 	degradedAt   time.Time
 	heavyLossAt  time.Time
-	pausedAt     time.Time // by the committed state
+	// slowQueriesAt is when loss or delay could last make a node's query to a peer time out.
+	slowQueriesAt time.Time
+	pausedAt      time.Time // by the committed state
 	// A daemon may request the default lease until it has replayed its log. initialLeaseAt is when such a lease was last seen to
 	// outlast that of the current profile.
 	initialLeaseAt time.Time
@@ -169,6 +171,7 @@ func (w *World) sampleFaults() {
 		h.sampleFaults(now)
 	}
 	for _, h := range w.hosts {
+		h.sampleLateRollback(now)
 		h.sampleClaimants(now)
 		h.sampleLeaseLoss(now)
 	}
@@ -182,6 +185,9 @@ func (w *World) sampleQuality(now time.Time) {
 	quality := w.network.quality
 	if quality.Loss >= heavyLoss {
 		history.heavyLossAt = now
+	}
+	if quality.Loss > 0 || w.slowestDelay() > slowestQueryDelay {
+		history.slowQueriesAt = now
 	}
 	if now.Sub(history.degradedAt) > w.longestOrdinaryLease() {
 		history.worstQuality = quality
@@ -359,7 +365,6 @@ func (h *Host) sampleFaults(now time.Time) {
 	if h.lostData && isUp && status.registered && status.mayGrant && !leadsOwnLog {
 		h.lostData = false
 	}
-	h.sampleLateRollback(status)
 	mark(&history.lostDataAt, h.lostData)
 	mark(&history.couldReceiveAt, h.udpBlocked == 0)
 	mark(&history.nonVoterAt, !h.world.history.view.Votes(h.Name))
@@ -414,17 +419,33 @@ func (h *Host) hasInitialLease(status memberStatus) bool {
 }
 
 // sampleLateRollback marks a node's data as lost again if the node learns of its rollback only after it has rejoined. That can
-// happen after a start in a partition; see storage/README.md. Only the first discovery of a rollback counts, so the check
-// still reports a node that stops granting leases a second time.
-func (h *Host) sampleLateRollback(status memberStatus) {
-	if !h.hasUnnoticedRollback || !status.rolledBack {
+// happen after a start in a partition; see storage/README.md. Only the first discovery of a rollback counts, and only until
+// the node has had the time to query all its peers. The histories of all hosts must be up to date.
+func (h *Host) sampleLateRollback(now time.Time) {
+	if !h.hasUnnoticedRollback {
+		return
+	}
+	// The status may never show the rollback, because a node that has caught up can recover between two readings.
+	if now.After(h.world.peersQueriedBy(h)) {
+		h.hasUnnoticedRollback = false
+		return
+	}
+	if !h.memberStatus().rolledBack {
 		return
 	}
 	h.hasUnnoticedRollback = false
 	if !h.lostData {
 		h.lostData = true
+		h.faults.lostDataAt = now
 		h.world.allowFailover()
 	}
+}
+
+// peersQueriedBy returns the time by which every peer must have responded to the query that a host sends after its start.
+func (w *World) peersQueriedBy(h *Host) time.Time {
+	hinderedAt := latestOf(w.hosts, func(f *hostHistory) time.Time { return latest(f.stalledAt, f.lostDataAt) })
+	unreachableAt := latest(w.apartAt(h, w.Hosts(h)), w.history.retransmitsAt.latestBetween(h, w.hosts))
+	return latest(hinderedAt, unreachableAt, w.history.slowQueriesAt).Add(lateQueryTime + w.margin())
 }
 
 // sampleClaimants follows the first moments of a new voter. Until the holder's next renewal arrives, that voter may grant a

@@ -8,6 +8,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/cluster/core/consensus"
 	"vipd/e2e/need"
 )
 
@@ -111,6 +112,35 @@ func TestRollbackIsNoticedAfterCatchingUp(t *testing.T) {
 			w.blink(w.Holder("g1"))
 			w.expectReport("although it is healthy", 2*handoverTime)
 		})
+	})
+}
+
+// A voter is rolled back during a partition, and recovers between two readings of its status. Long afterwards, the test makes
+// the voter report a rollback that did not happen. The availability check must not take that for the late discovery.
+func TestFalseRollbackIsNotExcused(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		leader, _, voter := roles(w)
+		backup := outdatedBackup(w, voter)
+		reconnect := w.Isolate(voter)
+		voter.RollBack(backup)
+		w.Sleep(7700 * time.Millisecond) // as in TestRollbackIsNoticedAfterCatchingUp
+		reconnect()
+		w.Rejoined()
+		w.Sleep(recoveryTime)
+
+		w.mu.Lock()
+		status := voter.memberStatus()
+		w.mu.Unlock()
+		neverStored := status.logEnd
+		neverStored.Index += 1000
+		status.member.Raft.Compare(status.member.Self.DataDirID, neverStored, consensus.LogPosition{})
+		leader.PowerOff()
+		w.expectReport("although it is healthy", recoveryTime)
+
+		voter.Kill()
+		voter.Start()
+		leader.Start()
+		w.Rejoined()
 	})
 }
 
