@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"vipd/cluster/core/state"
+)
 
 // MemberResult describes the node that a membership command acted on.
 type MemberResult struct {
@@ -78,7 +82,9 @@ type RecoverResult struct {
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
 	// Wait is how long the groups of lost holders stay down, until their leases have certainly expired.
 	Wait time.Duration `json:"wait"`
-	Done bool          `json:"done"`
+	// Paused is nil unless automatic failover is paused. A pause outlasts the recovery, and can keep those groups down.
+	Paused *state.Pause `json:"paused,omitempty"`
+	Done   bool         `json:"done"`
 }
 
 // RecoverMember describes one member's part in a recovery.

@@ -91,7 +91,7 @@ func (d *daemon) handlers() api.Handlers {
 	})
 	on(h, d, "token-list", func(api.TokenListRequest) api.TokenList { return d.tokens })
 	on(h, d, "token-revoke", func(api.TokenRevokeRequest) api.None { return api.None{} })
-	on(h, d, "recover", recovered)
+	on(h, d, "recover", d.recovered)
 	on(h, d, "init", func(api.InitRequest) api.MemberResult {
 		return api.MemberResult{Cluster: "c1", Node: "n1", Already: d.already}
 	})
@@ -181,9 +181,10 @@ func (d *daemon) followEvents(ctx context.Context, in api.EventsRequest, p api.P
 	}
 }
 
-func recovered(in api.RecoverRequest) api.RecoverResult {
+func (d *daemon) recovered(in api.RecoverRequest) api.RecoverResult {
 	r := api.RecoverResult{
 		Cluster: "ab12", Node: "n3", Wait: time.Minute - in.DownFor, Unconfirmed: []string{"n1", "n2"},
+		Paused: d.status.Paused,
 		Members: []api.RecoverMember{
 			{Name: "n1", Role: "voter", Becomes: "?"}, {Name: "n2", Role: "voter", Becomes: "?"},
 			{Name: "n3", Role: "voter", Reachable: true, Term: 4, Index: 1207, Becomes: "the only voter"},

@@ -469,6 +469,14 @@ func TestCommands(t *testing.T) {
 		{name: "recover", args: "recover"},
 		{name: "recover with all confirmed", args: "recover --lost n1 --lost n2 --down-for 40s"},
 		{name: "recover with yes", args: "recover --lost n1,n2 --yes"},
+		{
+			name: "recover during a pause", args: "recover --lost n1,n2",
+			daemon: &daemon{status: api.Status{Paused: &state.Pause{}}},
+		},
+		{
+			name: "recover with yes during a pause", args: "recover --lost n1,n2 --yes",
+			daemon: &daemon{status: api.Status{Paused: &state.Pause{}}},
+		},
 		{name: "recover in JSON", args: "recover -o json"},
 		{
 			name: "recover with quorum", args: "recover",

@@ -65,19 +65,33 @@ func recoverText(r api.RecoverResult, p paint) string {
 		}
 		rows[i].cells = []string{m.Name, m.Role, responds, log, m.Becomes}
 	}
-	text := table(p, []string{"NAME", "ROLE", "RESPONDS", "LOG ENDS", "BECOMES"}, rows)
+	members := table(p, []string{"NAME", "ROLE", "RESPONDS", "LOG ENDS", "BECOMES"}, rows)
 	if r.Done {
-		return text + fmt.Sprintf(
-			"\n%s continues alone, as cluster %s. It will serve the groups within %v.\n"+
-				"To add nodes, run `vipctl token` here and `vipctl join -` there.\n",
-			r.Node, r.Next, r.Wait.Round(time.Second))
+		return members + "\n" + recoveredText(r, p)
 	}
-	text = fmt.Sprintf("cluster %s would continue from %s alone. Nothing has been changed.\n\n", r.Cluster, r.Node) + text
+	text := fmt.Sprintf("cluster %s would continue from %s alone. Nothing has been changed.\n\n", r.Cluster, r.Node) + members
 	text += fmt.Sprintf("\nIt would serve no group for %v, not even by VRRP (--down-for can reduce that).\n",
 		r.Wait.Round(time.Second))
+	if r.Paused != nil {
+		text += p.warn("Automatic failover is paused, so groups can stay down after the recovery until you run "+
+			"`vipctl resume`.") + "\n"
+	}
 	if len(r.Unconfirmed) > 0 {
 		return text + p.warn("These members do not respond. Start them, or confirm that they are lost for good: --lost "+
 			strings.Join(r.Unconfirmed, " --lost ")) + "\n"
 	}
 	return text + "To continue, use --yes. All dropped members must stay down for good.\n"
+}
+
+// recoveredText says when a recovered cluster serves its groups, and what the operator has to do next.
+func recoveredText(r api.RecoverResult, p paint) string {
+	wait := r.Wait.Round(time.Second)
+	text := fmt.Sprintf("%s continues alone, as cluster %s. ", r.Node, r.Next)
+	if r.Paused == nil {
+		text += fmt.Sprintf("It will serve the groups within %v.\n", wait)
+	} else {
+		text += fmt.Sprintf("It will serve its own groups within %v.\n", wait)
+		text += p.warn("Automatic failover is paused, so the other groups can stay down until you run `vipctl resume`.") + "\n"
+	}
+	return text + "To add nodes, run `vipctl token` here and `vipctl join -` there.\n"
 }

@@ -67,6 +67,32 @@ func TestRecoverFromOneVoter(t *testing.T) {
 	})
 }
 
+// The holder and the leader are lost during a pause, which outlasts the recovery. The operator must be told, because the
+// group stays down until the pause ends.
+func TestRecoveryReportsAPause(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, survivor := roles(w)
+		mustCall(leader, api.PauseRequest{On: true})
+		leader.PowerOff()
+		holder.PowerOff()
+		w.Sleep(5 * time.Second) // until the survivor has given up on the leader
+
+		request := api.RecoverRequest{Lost: []string{leader.Name, holder.Name}, DownFor: time.Minute}
+		if plan := mustCall(survivor, request); plan.Paused == nil {
+			w.Fail("the plan does not report the pause")
+		}
+		request.Yes = true
+		if result := mustCall(survivor, request); result.Paused == nil {
+			w.Fail("the result does not report the pause")
+		}
+		w.Sleep(10 * time.Second)
+		w.expectNoHolder("g1", "automatic failover is still paused")
+
+		mustCall(survivor, api.PauseRequest{})
+		w.awaitHolder("g1", survivor, 10*time.Second)
+	})
+}
+
 // Both hosts of a pair are lost and one is restored from a backup, while the witness has kept running. The recovery
 // must keep the changes that only the witness has, even if the witness does not vote.
 func TestPairIsRestoredBesideItsWitness(t *testing.T) {
