@@ -23,6 +23,9 @@ any other member. If the node is alive, run vipctl leave on it instead.
 remove refuses if the node is alive, or if a group would not be served afterwards; --force overrides
 both. It always refuses if the remaining voters would have no quorum.
 
+During a pause, the groups of a failed holder are already down, and remove does not bring them back.
+Use vipctl move or vipctl resume for that.
+
 The host can join again with a token. If a host was reinstalled, remove its old node before it joins
 under the same name.
 
