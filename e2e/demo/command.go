@@ -58,8 +58,10 @@ func (d *demo) explain() {
 	n := c.Nodes[0]
 	last := c.Nodes[len(c.Nodes)-1]
 	d.chapter("The cluster keeps running until you press Ctrl-C")
-	d.say("In another terminal, as root, connect vipctl to %s:", n)
-	d.say("  export VIPD_SOCKET=%s PATH=%s:$PATH", n.Socket, d.bin)
+	// The shell must be in the node's namespace, or `vipctl doctor` would examine and use the network of the real host.
+	d.say("In another terminal, as root, open a shell on %s and try vipctl:", n)
+	d.say(`  ip netns exec %s env VIPD_SOCKET=%s PATH=%s:"$PATH" bash`, n.Host.Namespace.Name, n.Socket, d.bin)
+	d.say("  vipctl doctor --config %s", n.NodeFile)
 	d.say("  watch -n 0.2 vipctl status")
 	d.say("Ping the VIP from the client:")
 	d.say("  ip netns exec %s ping -i 0.01 %s", c.Lab.Client.Namespace.Name, vip4)
