@@ -211,7 +211,8 @@ func (w *World) recordProbe(h *Host, ip netip.Addr) {
 	own.probedAt = time.Now()
 }
 
-// checkAvailability evaluates the rules once. It returns false when the world has ended or failed.
+// checkAvailability evaluates the rules once. It returns false when the world has ended or failed, or when
+// docs/design.md promises no availability until an operator has restarted all nodes.
 func (w *World) checkAvailability(takeSample bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -221,6 +222,12 @@ func (w *World) checkAvailability(takeSample bool) bool {
 	w.sampleFaults()
 	if w.history.view == nil {
 		return true // there is no cluster yet
+	}
+	if w.hasLostAVoterChange() {
+		w.note("a rollback that no node could notice has lost a change of the voters; only safety is checked from now on")
+		w.lostVoterChange = true
+		w.safetyOnly = true
+		return false
 	}
 	for _, ip := range w.addresses() {
 		g := w.groupHistory(ip)

@@ -127,6 +127,7 @@ func (h *Host) RestoreDataDir(to Snapshot) {
 	recordRollback := func() {
 		h.lostData = true
 		h.hasUnnoticedRollback = true
+		h.faults.rolledBackAt = time.Now()
 	}
 	h.world.fault(recordRollback, "the data directory of %s is restored from a snapshot", h.Name)
 	h.insert(h.disk.next())

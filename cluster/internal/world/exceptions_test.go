@@ -895,6 +895,44 @@ func TestDistantWitnessReturnsTooLate(t *testing.T) {
 	})
 }
 
+// A holder whose disk is full misses a change of the voters, and its link to one of the remaining voters is cut. The holder
+// learns of the change only from the responses to its next renewal, which still succeeds. The failover therefore ends up to
+// a renewal interval later than after any other fault.
+func TestHolderMissesAChangeOfTheVoters(t *testing.T) {
+	need.Time(t)
+	demoteBesideTheHolder := func(w *World, offset time.Duration) (holder *Host) {
+		leader, holder, _ := roles(w)
+		others := w.Hosts(leader, holder)
+		for _, h := range w.hosts {
+			mustCall(leader, api.RoleRequest{Node: h.Name, Role: "voter"}) // Otherwise a second demotion would follow.
+		}
+		holder.FullDisk(true)
+		w.token(leader)
+		w.Within(settleTimeout, "the disk has failed", func() bool { return warns(holder, condition.DiskFailed, "") })
+		w.CutDirection([]*Host{holder}, others[:1])
+		w.stays("g1", holder, state.LAN.Lease+offset)
+		mustCall(leader, api.RoleRequest{Node: others[1].Name, Role: "learner"})
+		return holder
+	}
+	limit := state.LAN.Lease + state.LAN.Renew + 2*handoverTime
+	for offset := time.Duration(0); offset < state.LAN.Renew; offset += state.LAN.Renew / 5 {
+		t.Run(fmt.Sprint("accepted after ", offset), func(t *testing.T) {
+			Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+				holder := demoteBesideTheHolder(w, offset)
+				w.awaitTakeover("g1", holder, limit)
+			})
+		})
+	}
+	t.Run("more is reported", func(t *testing.T) {
+		Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+			demoteBesideTheHolder(w, 0)
+			w.setBlackout()
+			w.Sleep(state.LAN.Lease)
+			w.expectReport("has been down for", state.LAN.Lease/2)
+		})
+	})
+}
+
 // During a restart-hold, the voters grant the holder an extended lease. If the link to one voter is then cut and the group
 // moves, that voter misses the release and keeps its grant. A new holder whose quorum needs that voter has to wait until the
 // hold ends.

@@ -19,6 +19,10 @@ type faultHistory struct {
 	view    *state.State // the newest committed state that any node has had; nil before the first one
 	quorums [][]*Host    // every smallest quorum of its voters
 
+	// newestVoters is the log index of the newest committed change of the voters, even if a rollback has since lost it.
+	newestVoters    uint64
+	votersChangedAt time.Time // when that change was committed
+
 	lastFault      time.Time // when a fault of a host or the network last began or ended
 	leasesExpireAt time.Time // by then, every failover that the faults so far have caused is complete
 	// probersChangedAt is when a host last came up, sent its first hellos or went down. The others then begin again to compare
@@ -67,6 +71,7 @@ type hostHistory struct {
 	goneAt       time.Time // like downAt, except while an exiting daemon still responded
 	lapsedAt     time.Time // lost or late packets, or the former voters, were costing the node its lease
 	lostDataAt   time.Time // the disk had lost data, and the node had not rejoined yet
+	rolledBackAt time.Time // the disk was restored from a backup
 	stalledAt    time.Time // the node could not follow the Raft log
 	crashedAt    time.Time
 	diskFailedAt time.Time // the member could not write, and so had to restart without committing a handover
@@ -212,6 +217,10 @@ func (w *World) sampleView() {
 	if previous == view {
 		return
 	}
+	if view.Voters.Index > history.newestVoters {
+		history.newestVoters = view.Voters.Index
+		history.votersChangedAt = time.Now()
+	}
 	if previous == nil {
 		history.quorums = w.quorumsOf(view.Voters.Names)
 		return
@@ -259,6 +268,27 @@ func (w *World) excuseReturningVoter(formerVoters []string) {
 		h.faults.outdatedAt = time.Now()
 	}
 	w.allowFailover()
+}
+
+// mayHaveMissedARollback reports whether a disk has been rolled back since the given time, and every other node has restarted
+// since that time too. No node then needs to remember what that disk had; see storage/README.md. The caller holds mu.
+func (w *World) mayHaveMissedARollback(since time.Time) bool {
+	remembers := func(h *Host) bool { return h.faults.startedAt.Before(since) }
+	return slices.ContainsFunc(w.hosts, func(h *Host) bool {
+		wasRolledBack := !h.faults.rolledBackAt.IsZero() && !h.faults.rolledBackAt.Before(since)
+		return wasRolledBack && !slices.ContainsFunc(w.Hosts(h), remembers)
+	})
+}
+
+// hasLostAVoterChange reports whether a leader has been elected without the newest committed change of the voters, after a
+// rollback that no node could notice. The caller holds mu.
+func (w *World) hasLostAVoterChange() bool {
+	history := &w.history
+	leadsWithoutIt := func(h *Host) bool {
+		status := h.memberStatus()
+		return status.leadsSince.After(history.votersChangedAt) && status.newestConfig < history.newestVoters
+	}
+	return slices.ContainsFunc(w.hosts, leadsWithoutIt) && w.mayHaveMissedARollback(history.votersChangedAt)
 }
 
 // isFailingOverSince reports whether a failover is in progress now, or whether one that was not yet due at the given time
@@ -613,14 +643,27 @@ func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 		history.isOutdated = true
 		history.outdatedSince = now
 	case now.Sub(history.outdatedSince) > min(view.Profile.Renew, spare):
-		// A commit that begins to stall can cost a holder this node's vote, and its groups then need a failover.
-		if history.outdatedAt.Before(history.outdatedSince) && status.newestConfig > view.Voters.Index {
+		hasJustBegun := history.outdatedAt.Before(history.outdatedSince)
+		if hasJustBegun && h.lagCanCostALease(status) {
 			h.world.allowFailover()
 		}
 		history.outdatedAt = now
 	case view.Votes(h.Name) && status.caughtUp: // The replay after a restart is no change.
 		history.changingAt = now
 	}
+}
+
+// lagCanCostALease reports whether a holder may just have had its last renewal, because this node lags behind a change of the
+// voters. The holder's groups then need a failover.
+//
+// A voter refuses all renewals while the commit of a change stalls. A voter that has missed a committed change refuses a
+// holder from the renewal at which that holder learns of the change, which matters only if another fault is present.
+func (h *Host) lagCanCostALease(status memberStatus) bool {
+	view := h.world.history.view
+	isCommitStalled := status.newestConfig > view.Voters.Index
+	wasGranting := view.Votes(h.Name) && h.faults.downAt.Before(h.faults.outdatedSince)
+	hasMissedTheChange := wasGranting && status.newestConfig < view.Voters.Index
+	return isCommitStalled || (hasMissedTheChange && !h.world.isUndisturbed())
 }
 
 // shortestFenceTime returns for how long one lease renewal keeps the fence open on the host whose system time runs fastest.

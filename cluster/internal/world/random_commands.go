@@ -3,7 +3,6 @@ package world
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,17 +21,9 @@ type operator struct {
 	ackedVersion int
 	ackedAt      time.Time
 
-	rolledBack atomic.Pointer[rollback] // the latest one, or nil
-
 	removed         map[*Host]bool                 // hosts that may no longer be members
 	hasRemovedANode atomic.Bool                    // in the current schedule
 	undo            map[string]func(at *Host) bool // reverts commands; the key describes the result
-}
-
-// rollback records that a host's disk was restored from a backup.
-type rollback struct {
-	host *Host
-	at   time.Time
 }
 
 func newOperator(w *World, checks bool) *operator {
@@ -187,6 +178,7 @@ func (o *operator) finish() {
 		h.Start()
 	}
 	o.recoverFromLostEntries()
+	o.repairLostVoterChange()
 	var member *Host
 	for _, h := range w.fullNodes() {
 		if !o.removed[h] {
@@ -257,6 +249,38 @@ func (o *operator) recoverFromLostEntries() {
 	}
 }
 
+// repairLostVoterChange applies the remedy of storage/README.md if a rollback has lost a change of the voters.
+func (o *operator) repairLostVoterChange() {
+	w := o.world
+	w.mu.Lock()
+	mayBeLost := w.mayHaveMissedARollback(w.history.votersChangedAt)
+	w.mu.Unlock()
+	if mayBeLost {
+		w.Within(settleTimeout, "a leader is elected", func() bool { return w.Leader() != nil })
+		w.Sleep(statusInterval + checkInterval) // until the availability check has seen that leader
+	}
+	if w.isVoterChangeLost() {
+		w.restartWithoutSavedGrants()
+	}
+}
+
+// restartWithoutSavedGrants stops all daemons, deletes their files in /run, and starts them again. A daemon that kept running,
+// or that found those files, would tell the others of voters that the log no longer names.
+func (w *World) restartWithoutSavedGrants() {
+	for _, h := range w.hosts {
+		h.Stop()
+	}
+	w.note("the saved grants of all hosts are deleted")
+	w.mu.Lock()
+	for _, h := range w.hosts {
+		h.runtimeStore = nil
+	}
+	w.mu.Unlock()
+	for _, h := range w.hosts {
+		h.Start()
+	}
+}
+
 // check fails the scenario if an acknowledged specification is not in effect. It returns false if that is excused.
 func (o *operator) check() bool {
 	w := o.world
@@ -269,7 +293,7 @@ func (o *operator) check() bool {
 			}
 			return err == nil
 		})
-		if version < o.ackedVersion && o.mayHaveMissedARollback() {
+		if version < o.ackedVersion && o.mayHaveLostAVersion() {
 			w.note("version %d was lost in a rollback that no node could notice", o.ackedVersion)
 			return false
 		}
@@ -281,15 +305,9 @@ func (o *operator) check() bool {
 	return true
 }
 
-// mayHaveMissedARollback reports whether a disk was rolled back after the last acknowledged version, and every node that could
-// remember what that disk had has restarted since that version.
-func (o *operator) mayHaveMissedARollback() bool {
-	last := o.rolledBack.Load()
-	if last == nil || last.at.Before(o.ackedAt) {
-		return false
-	}
+// mayHaveLostAVersion reports whether a rollback that no node could notice may have lost the last acknowledged version.
+func (o *operator) mayHaveLostAVersion() bool {
 	o.world.mu.Lock()
 	defer o.world.mu.Unlock()
-	remembers := func(h *Host) bool { return h.faults.startedAt.Before(o.ackedAt) }
-	return !slices.ContainsFunc(o.world.Hosts(last.host), remembers)
+	return o.world.mayHaveMissedARollback(o.ackedAt)
 }

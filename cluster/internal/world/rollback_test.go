@@ -421,11 +421,50 @@ func TestRestartsRepairALostChangeOfTheVoters(t *testing.T) {
 			w.Fail("%s serves the group, so this scenario no longer needs the remedy", holder.Name)
 		}
 
-		for _, h := range w.Hosts() {
-			h.Stop()
-			h.Start()
-		}
+		w.restartWithoutSavedGrants()
 		w.Settle()
+	})
+}
+
+// The same can happen in a random schedule, if the other nodes restart around the rollback and so cannot notice it. The
+// availability check must accept the outage, and the operator must apply the remedy.
+func TestOperatorRepairsALostChangeOfTheVoters(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, upToDate, demoted := roles(w)
+		backup := powerOffAndDemote(w, leader, demoted)
+
+		leader.PowerOff()
+		crashAndRestart(upToDate)
+		w.Sleep(time.Second)
+		upToDate.Halt()
+		leader.RollBack(backup)
+		demoted.Start()
+		w.awaitLeader()
+		upToDate.Continue()
+		w.Sleep(2 * recoveryTime)
+		w.expectNoHolder("g1", "the nodes disagree about the voters")
+
+		if w.recoverFromSchedule(newOperator(w, false)) {
+			w.Fail("the simulator has not noticed the lost change")
+		}
+	})
+}
+
+// If a node that has not restarted could have noticed the rollback, the availability check does not accept a lost change.
+func TestLostChangeOfTheVotersNeedsRestartedPeers(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, upToDate, demoted := roles(w)
+		backup := powerOffAndDemote(w, leader, demoted)
+
+		w.BlockTCP(upToDate)
+		leader.RollBack(backup)
+		demoted.Start()
+		w.awaitLeader(upToDate)
+		w.Sleep(time.Second)
+		if w.isVoterChangeLost() {
+			w.Fail("the availability check has ended, although %s remembers the change", upToDate.Name)
+		}
+		w.judgeOnlySafety()
 	})
 }
 

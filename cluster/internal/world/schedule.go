@@ -122,13 +122,20 @@ func (w *World) recoverFromSchedule(o *operator) bool {
 	w.isRandomHookRepaired.Store(true)
 	o.finish()
 	w.Settle()
-	if !o.check() {
+	if !o.check() || w.isVoterChangeLost() {
 		return false
 	}
 	w.SameState()
 	w.checkGuards()
 	w.awaitSavedGuards()
 	return true
+}
+
+// isVoterChangeLost reports whether the availability check has ended, because a rollback has lost a change of the voters.
+func (w *World) isVoterChangeLost() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.lostVoterChange
 }
 
 // checkGuards fails the scenario unless every host's fence guards every address. NAT would serve the others.
@@ -160,7 +167,8 @@ func (w *World) countFault(h *Host) {
 func (w *World) hasEnoughFaults() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	staysDown := w.safetyOnly && w.faults >= 10*faultsPerSchedule // An adversary may prevent every lease.
+	// An adversary or a lost change of the voters may prevent every lease.
+	staysDown := w.safetyOnly && w.faults >= 10*faultsPerSchedule
 	return (w.faults >= faultsPerSchedule && w.holderFaults > 0) || staysDown || len(w.failures) > 0
 }
 
@@ -226,7 +234,7 @@ func (h *Host) injectHostFault(random *rand.Rand, o *operator) {
 		}
 		h.Stop()
 	case rollbackKind:
-		h.rollBackToBackup(o)
+		h.RollBack(h.backup)
 		return
 	case 12:
 		h.ReloadFirewall(duration / 4)
@@ -250,11 +258,6 @@ func (h *Host) backUp() {
 // mayRollBack reports whether the host has a backup, and would rejoin from it. After a removal, that needs an operator.
 func (h *Host) mayRollBack(o *operator) bool {
 	return h.backup.files != nil && !o.hasRemovedANode.Load()
-}
-
-func (h *Host) rollBackToBackup(o *operator) {
-	o.rolledBack.Store(&rollback{host: h, at: time.Now()})
-	h.RollBack(h.backup)
 }
 
 // injectNetworkFault injects one fault of the cluster's network, and repairs it later.

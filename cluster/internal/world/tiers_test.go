@@ -40,7 +40,7 @@ func TestAdversaryWithRandomFaults(t *testing.T) {
 				w.beginSchedule(seed)
 				w.injectRandomFaults(seed, o)
 				if victim.mayRollBack(o) {
-					victim.rollBackToBackup(o) // The schedule itself does that only now and then.
+					victim.RollBack(victim.backup) // The schedule itself does that only now and then.
 					w.Sleep(10 * time.Second)
 				}
 				w.repairNetwork()

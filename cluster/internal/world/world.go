@@ -45,6 +45,8 @@ type World struct {
 	// would. Only the tests of the availability check set them.
 	blackout, blindProbes bool
 
+	lostVoterChange bool // a rollback has lost a change of the voters, which has ended the availability check
+
 	safetyOnly  bool                                 // availability is not judged
 	hijacked    chan struct{}                        // is closed by Hijack
 	attack      func(context.Context, core.Services) // replaces the control tier once hijacked is closed
