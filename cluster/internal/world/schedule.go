@@ -117,18 +117,19 @@ func (w *World) injectRandomFaults(seed uint64, o *operator) {
 }
 
 // recoverFromSchedule repairs the hosts and their hook. Every group must then get a holder, and every acknowledged command
-// must be in effect. It returns false if a rollback has lost one in the way that storage/README.md describes.
+// must be in effect. It returns false if a rollback has lost such a command or a change of the voters, in the way that
+// storage/README.md describes.
 func (w *World) recoverFromSchedule(o *operator) bool {
 	w.isRandomHookRepaired.Store(true)
 	o.finish()
 	w.Settle()
-	if !o.check() || w.isVoterChangeLost() {
+	if !o.check() {
 		return false
 	}
 	w.SameState()
 	w.checkGuards()
 	w.awaitSavedGuards()
-	return true
+	return !w.isVoterChangeLost()
 }
 
 // isVoterChangeLost reports whether the availability check has ended, because a rollback has lost a change of the voters.
