@@ -486,6 +486,10 @@ func (w *World) mustKeep(holder *Host, g *groupHistory, at time.Time) bool {
 	if g.spec == nil || w.history.view.Assignments[g.spec.Name].Holder != holder.Name {
 		return false
 	}
+	blackhole, isBlackholed := holder.memberStatus().blackholes[g.spec.Name]
+	if isBlackholed && blackhole.Generation == g.generation && holder.mayMissProbes() {
+		return false
+	}
 	ineligibleAt := latest(w.ineligibleAt(holder, g), w.eligibleAt(holder, g))
 	lastReason := latest(g.reassignedAt, ineligibleAt, holder.faults.behindAt, w.grantExcuse(holder, g).until)
 	for _, other := range w.Hosts(holder) {
@@ -664,7 +668,7 @@ func (w *World) outranksFailingHolder(h *Host, g *groupHistory) bool {
 		return true
 	}
 	mayPreempt := g.spec.Preempt && g.spec.PreemptDelay == 0 && !w.history.view.Assignments[g.spec.Name].Pinned
-	isLastChoice := h.memberStatus().blackholes > 0 // checkBlackholeIsReal has accepted the reason
+	isLastChoice := len(h.memberStatus().blackholes) > 0 // checkBlackholeIsReal has accepted the reason
 	return mayPreempt && !isLastChoice && g.spec.PriorityOn(h.Name) > g.spec.PriorityOn(g.holder.Name)+weight
 }
 

@@ -315,6 +315,33 @@ func TestPacketLossIsNoLossOfQuorum(t *testing.T) {
 	})
 }
 
+// Heavy packet loss can make a holder take its group for blackholed. The holder then yields, even if no leader can commit a move.
+func TestHolderYieldsAfterHeavyPacketLoss(t *testing.T) {
+	need.Time(t)
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		useProbes(w)
+		holder := w.Holder("g1")
+		setProfile(w, holder, state.WAN) // This lease outlasts the lost renewals.
+		w.Sleep(state.WAN.Lease)
+		w.BlockTCP(holder)
+		w.Sleep(recoveryTime)
+		w.Degrade(LinkQuality{Loss: 0.35, Delay: healthyLink.Delay})
+		w.awaitTakeover("g1", holder, 30*time.Minute)
+		w.Sleep(2 * handoverTime)
+	})
+}
+
+// Packet loss alone does not excuse an interruption. The holder must have taken that group for blackholed.
+func TestBlinkOnLossyLinksIsReported(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		useProbes(w)
+		w.Degrade(LinkQuality{Loss: heavyLoss, Delay: healthyLink.Delay})
+		w.Sleep(recoveryTime)
+		w.blink(w.Holder("g1"))
+		w.expectReport("although it is healthy", 2*handoverTime)
+	})
+}
+
 // A holder that drops its address for an instant is reported.
 func TestBlinkIsReported(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {

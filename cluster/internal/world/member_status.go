@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"vipd/cluster/control/health"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
@@ -29,11 +30,12 @@ type memberStatus struct {
 	diverged     bool
 	silent       bool          // a drill drops the node's renewals and reports
 	isolated     bool          // the node considers itself cut off from the network of a group
-	blackholes   int           // how many groups the node remembers as blackholed
 	stopping     bool          // the member is handing over its groups, for example because it leaves the cluster
 	maxLease     time.Duration // the longest lease that the voter may have granted, by its disk and its log
 	hasLease     bool          // the node believes that it has a lease, or a grant from the former voters
 	leaseLeft    time.Duration // of the node's lease, or of its first grant if that ends earlier
+
+	blackholes map[string]health.Blackhole // the groups that the node remembers as blackholed, by name
 }
 
 // isAboutToLapse reports whether the node's fence may close before the next status is read.
@@ -61,7 +63,7 @@ func (p *process) trackMember() {
 func (p *process) setStatus(status memberStatus) {
 	p.host.world.mu.Lock()
 	defer p.host.world.mu.Unlock()
-	if status.blackholes > p.status.blackholes && !p.dead {
+	if len(status.blackholes) > len(p.status.blackholes) && !p.dead {
 		p.host.checkBlackholeIsReal()
 	}
 	if p.status.hasLease && !status.hasLease && status.member == p.status.member && !p.dead {
@@ -94,7 +96,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		diverged:     m.Raft.Diverged() != nil,
 		silent:       m.Control.Drills.IsSilent(),
 		isolated:     len(report.IsolatedOn) > 0,
-		blackholes:   len(report.Blackholed),
+		blackholes:   report.Blackholed,
 		stopping:     report.Stopping,
 		maxLease:     max(m.Stores.Voter.MaxLease(), view.MaxLeaseInUse()),
 		hasLease:     m.Lease.Status().AcquiredAt != lease.Never || len(m.Gate.Granted()) > 0,

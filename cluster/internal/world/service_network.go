@@ -30,14 +30,20 @@ const heavyLoss = 0.1
 // checkBlackholeIsReal fails the scenario unless a host has a reason to take a group for blackholed, which makes that host
 // the group's last choice for good. The caller holds the world's mu.
 func (h *Host) checkBlackholeIsReal() {
+	if !h.world.safetyOnly && !h.mayMissProbes() {
+		h.world.fail("%s takes a group for blackholed, although nothing drops its virtual IPs", h.Name)
+	}
+}
+
+// mayMissProbes reports whether a recent fault can have failed three probes of a host's virtual IPs in a row, while the host
+// itself stayed reachable. The caller holds the world's mu.
+func (h *Host) mayMissProbes() bool {
 	w := h.world
 	const probingTime = 5 * time.Second
 	// Like lost packets, several outages that are too brief for the hellos can hit three probes in a row. A probe
 	// passes the prober's port as well as the holder's, so the outages may be on different hosts.
 	isIntermittent := time.Since(w.history.earlierPortOutageAt) <= probingTime
-	if !w.safetyOnly && !isIntermittent && time.Since(latest(h.faults.filteredAt, w.history.heavyLossAt)) > probingTime {
-		w.fail("%s takes a group for blackholed, although nothing drops its virtual IPs", h.Name)
-	}
+	return isIntermittent || time.Since(latest(h.faults.filteredAt, w.history.heavyLossAt)) <= probingTime
 }
 
 // firstHelloTime is how long a node that has just started may wait before it sends hellos. It needs its peers' reports.
