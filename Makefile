@@ -46,10 +46,11 @@ release: build ## build bin/release: packages, archives and an image of VERSION 
 	for arch in $(ARCHS); do GOARCH=$$arch GOARM=6 $(BUILD) -o bin/linux-$$arch/ ./cmd/vipd ./cmd/vipctl || exit 1; done
 	packaging/release "$(VERSION)" $(ARCHS)
 
-keep: ## save the disk and wire formats of VERSION (1.0.0) as fixtures for later versions
+FROZEN = $(sort $(dir $(shell git -c safe.directory='*' grep --untracked -l 'func Test.*OfFormerReleases' -- '*_test.go')))
+keep: ## add the missing fixtures of formats and names, which later versions are tested against; replaces none
 	@.ci/setup build
-	go test ./cluster/internal/world -run TestDisksOfFormerReleases -keep "$(VERSION)"
-	go test ./cluster/wiring -run TestMessagesOfFormerReleases -keep "$(VERSION)"
+	VIPD_KEEP=1 $(TEST) -count=1 -run 'OfFormerReleases$$' $(FROZEN:%=./%)
+	@git -c safe.directory='*' status --short --untracked-files -- '*/testdata/released/*'
 
 # The URL at which the package repository is served. vipd has no public repository yet.
 URL := http://localhost:8000

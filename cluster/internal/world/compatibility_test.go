@@ -2,59 +2,50 @@ package world
 
 import (
 	"archive/zip"
+	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 	"testing/fstest"
 	"time"
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
+	"vipd/cluster/internal/clustertest"
+	"vipd/e2e/frozen"
+	"vipd/storage"
 )
-
-var keepRelease = flag.String("keep", "", "save the disks that this build writes in testdata, under the given version")
 
 // keptSetup makes hosts take snapshots early, so that their disks have both a snapshot and a log.
 var keptSetup = Setup{Hosts: 3, Groups: 2, LogBytes: 1000}
 
-// Every release reads the data directories of all earlier releases with the same major version. testdata has the disks
-// of a cluster from each. If this test fails for a version that is not released yet, run `make keep VERSION=...`.
+// Every release reads the data directories of all earlier releases with the same major version. There are disks of a
+// cluster for each pair of a directory format and a command version.
 func TestDisksOfFormerReleases(t *testing.T) {
-	if *keepRelease != "" {
-		if err := keep(disksAfter(t, keptSetup, (*World).formWithHistory)); err != nil {
-			t.Fatal(err)
-		}
+	marker := frozen.Marker{Value: fmt.Sprintf("%v-%d", frozen.DirectoryFormat(t, storage.Open).Value, state.CommandVersion)}
+	write := func() []byte {
+		archive, err := zipDisks(disksAfter(t, keptSetup, (*World).formWithHistory))
+		clustertest.Check(t, err)
+		return archive
 	}
-	files, err := filepath.Glob("testdata/*.zip")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no disks: %v", err)
-	}
-	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".zip"), func(t *testing.T) {
-			disks, err := kept(file)
-			if err != nil {
-				t.Fatal(err)
+	frozen.Samples(t, "disks.zip", marker, write, func(t *testing.T, archive []byte) {
+		disks, err := unzipDisks(archive)
+		clustertest.Check(t, err)
+		formedMu.Lock()
+		images[keptSetup] = disks
+		formedMu.Unlock()
+		Play(t, keptSetup, func(w *World) {
+			w.Rejoined()
+			spec := mustCall(w.Leader(), api.SpecRequest{})
+			if len(spec.Groups) != 2 || len(spec.Checks) != 1 || spec.Checks[0].Interval != 3*time.Second {
+				w.Fail("the specification has changed: %+v", spec)
 			}
-			formedMu.Lock()
-			images[keptSetup] = disks
-			formedMu.Unlock()
-			Play(t, keptSetup, func(w *World) {
-				w.Rejoined()
-				spec := mustCall(w.Leader(), api.SpecRequest{})
-				if len(spec.Groups) != 2 || len(spec.Checks) != 1 || spec.Checks[0].Interval != 3*time.Second {
-					w.Fail("the specification has changed: %+v", spec)
-				}
-				holder := w.Holder("g1")
-				holder.Kill()
-				w.awaitTakeover("g1", holder, settleTimeout)
-			})
+			holder := w.Holder("g1")
+			holder.Kill()
+			w.awaitTakeover("g1", holder, settleTimeout)
 		})
-	}
+	})
 }
 
 // formWithHistory forms a cluster, and runs commands that leave checks and events in its state.
@@ -71,29 +62,24 @@ func (w *World) formWithHistory() {
 	w.Settle()
 }
 
-// keep writes disks to an archive in testdata.
-func keep(disks []image) error {
-	f, err := os.Create("testdata/" + *keepRelease + ".zip")
-	if err != nil {
-		return err
-	}
-	archive := zip.NewWriter(f)
+func zipDisks(disks []image) ([]byte, error) {
+	var data bytes.Buffer
+	archive := zip.NewWriter(&data)
 	all := fstest.MapFS{}
 	for i, disk := range disks {
 		for name, file := range disk {
 			all[fmt.Sprintf("%d/%s", i, name)] = file
 		}
 	}
-	return errors.Join(archive.AddFS(all), archive.Close(), f.Close())
+	err := errors.Join(archive.AddFS(all), archive.Close())
+	return data.Bytes(), err
 }
 
-// kept reads the disks from an archive that keep has written.
-func kept(file string) ([]image, error) {
-	archive, err := zip.OpenReader(file)
+func unzipDisks(data []byte) ([]image, error) {
+	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
 		return nil, err
 	}
-	defer archive.Close()
 	disks := make([]image, keptSetup.Hosts)
 	for i := range disks {
 		disks[i] = image{}
