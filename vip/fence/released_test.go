@@ -1,0 +1,52 @@
+package fence
+
+import (
+	"errors"
+	"net/netip"
+	"testing"
+
+	"github.com/google/nftables"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"vipd/e2e/frozen"
+	"vipd/vip/internal/nstest"
+)
+
+// A restart-hold keeps the addresses through an upgrade only if the new daemon adopts the tables of the old one. Their
+// shape depends on the kernel, so the sample has the netlink messages that create them.
+func TestTablesOfFormerReleases(t *testing.T) {
+	write := func() []byte {
+		var tx transaction
+		record := func(batch []netlink.Message) ([]netlink.Message, error) {
+			for _, m := range batch {
+				if m.Header.Type>>8 == unix.NFNL_SUBSYS_NFTABLES {
+					m.Header = netlink.Header{Type: m.Header.Type, Flags: m.Header.Flags &^ (netlink.Acknowledge | netlink.Echo)}
+					tx.messages = append(tx.messages, m)
+				}
+			}
+			return batch, nil
+		}
+		c, err := nftables.New(nftables.WithTestDial(record))
+		check(t, err)
+		f := newFence(Options{Guard: []netip.Addr{vipV4}, Shared: vips2})
+		for _, table := range f.tables {
+			check(t, table.create(c, f.addresses))
+		}
+		check(t, c.Flush())
+		for _, table := range f.tables {
+			table.timers.addCommands(&tx)
+		}
+		return frozen.JSON(t, tx.messages)
+	}
+	frozen.Samples(t, "tables.json", frozen.Unmarked, write, func(t *testing.T, sample []byte) {
+		nstest.Enter(t)
+		var w writer
+		defer w.close()
+		check(t, w.commit(func(tx *transaction) { tx.messages = frozen.Parse[[]netlink.Message](t, sample) }))
+		// Adopt looks at the timers last, and those of the sample are not running.
+		if _, err := Adopt(Options{}); !errors.Is(err, ErrShut) {
+			t.Errorf("got %v, want ErrShut. Keep the shape of the tables, or let Adopt convert the former one", err)
+		}
+	})
+}
