@@ -133,6 +133,7 @@ RUN_ALONE := ^Test(Planned|Checks|Together|FlushedFirewall)$$
 # The packages that take longest start first.
 test-e2e: package ## test whole clusters in network namespaces and virtual machines
 	@.ci/setup test
+	@.ci/build-former $(notdir $(wildcard e2e/testdata/upgrade/*)) >/dev/null
 	$(E2E) -run '$(RUN_ALONE)' -parallel 1 ./e2e
 	$(E2E) -skip '^TestLong|$(RUN_ALONE)' -p 3 -parallel 3 ./e2e ./e2e/systemd ./e2e/vrrp ./e2e/kernel ./e2e/...
 

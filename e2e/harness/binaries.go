@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 )
 
@@ -31,6 +32,23 @@ func Binaries(ctx context.Context) (string, error) {
 	}
 	binaries.once.Do(func() { binaries.dir, binaries.err = buildCurrent(ctx) })
 	return binaries.dir, binaries.err
+}
+
+// FormerBinaries returns a directory with the programs of a commit in this repository's history, and with the
+// reference.yaml of their specification. Only the first call in a checkout builds them.
+func FormerBinaries(ctx context.Context, commit string) (string, error) {
+	module, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
+	if err != nil {
+		return "", fmt.Errorf("find this module: %w", err)
+	}
+	cmd := exec.CommandContext(ctx, filepath.Join(filepath.Dir(strings.TrimSpace(string(module))), ".ci", "build-former"), commit)
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	dir, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("build vipd %s: %w\n%s", commit, err, &stderr)
+	}
+	return strings.TrimSpace(string(dir)), nil
 }
 
 // RemoveBinaries deletes the programs that [Binaries] and [NextBinaries] built. They cannot be started afterwards.

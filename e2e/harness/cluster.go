@@ -20,6 +20,8 @@ type Options struct {
 	Profile string
 	// Standalone starts the daemons without forming a cluster.
 	Standalone bool
+	// Binaries is the directory of the programs that the nodes start with. The default is [Binaries].
+	Binaries string
 	// Wrapper is an optional command, such as unshare(1), that runs each daemon.
 	Wrapper []string
 	// Config is YAML that is appended to each node file.
@@ -59,7 +61,7 @@ func Create(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Lab: l, options: o, bin: bin}
+	c := &Cluster{Lab: l, options: o, bin: cmp.Or(o.Binaries, bin)}
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("create cluster: %w\n%s", err, c.Logs(startupLogSize)), c.Close())
 	}

@@ -48,7 +48,7 @@ type Node struct {
 	wrapper []string
 
 	mu      sync.Mutex
-	bin     string // directory of the vipd binary for the next start
+	bin     string // directory of the installed programs
 	process *lab.Process
 }
 
@@ -192,23 +192,37 @@ func (n *Node) Restart(ctx context.Context) error {
 // Upgrade makes the next start use the simulated future release; see [NextBinaries].
 func (n *Node) Upgrade(ctx context.Context) error {
 	bin, err := NextBinaries(ctx)
-	return n.install(bin, err)
+	if err == nil {
+		n.Install(bin)
+	}
+	return err
 }
 
 // Downgrade makes the next start use the current release again.
 func (n *Node) Downgrade(ctx context.Context) error {
 	bin, err := Binaries(ctx)
-	return n.install(bin, err)
+	if err == nil {
+		n.Install(bin)
+	}
+	return err
 }
 
-func (n *Node) install(bin string, err error) error {
-	if err != nil {
-		return err
-	}
+// Install replaces the node's programs with those in a directory. As with a package, a running daemon is not affected.
+func (n *Node) Install(bin string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.bin = bin
-	return nil
+}
+
+// Vipctl runs the installed vipctl on the node's host, and returns its standard output.
+func (n *Node) Vipctl(ctx context.Context, stdin string, args ...string) (string, error) {
+	cmd := n.Host.Command(ctx, filepath.Join(n.installed(), "vipctl"), append([]string{"--socket", n.Socket}, args...)...)
+	var stdout, stderr strings.Builder
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &stdout, &stderr
+	if err := cmd.Run(); err != nil {
+		return stdout.String(), fmt.Errorf("vipctl %s on %s: %w\n%s%s", strings.Join(args, " "), n, err, &stdout, &stderr)
+	}
+	return stdout.String(), nil
 }
 
 func (n *Node) installed() string {
