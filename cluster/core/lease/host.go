@@ -95,6 +95,9 @@ func (h *Host) open() error {
 	}
 	h.Gate = NewGate(h.options.Clock, fence, h.options.Alarms, log)
 	h.addGuarded(fence.Guarded())
+	if !slices.Equal(h.guard.Addresses, guard.Addresses) {
+		loop.Wake(h.guardChanged) // The file was lost or is outdated, and the next boot depends on it.
+	}
 
 	addresses, err := h.options.Kernel.OpenAddresses()
 	if err != nil {

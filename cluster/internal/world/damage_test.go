@@ -262,3 +262,16 @@ func TestRemovalAfterAutomaticRejoin(t *testing.T) {
 		})
 	}
 }
+
+// The rejoin resets the data directory. Without the list of addresses, the next boot would leave them unfenced.
+func TestRejoinAfterDamageSavesTheGuard(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		_, _, third := roles(w)
+		third.Stop()
+		third.flip("raft/raft.db")
+		third.Start()
+		w.Sleep(10 * time.Second)
+		w.Rejoined()
+		w.awaitSavedGuards()
+	})
+}
