@@ -19,7 +19,7 @@ func temporary(path string) string { return path + ".new" }
 // replaceFile atomically replaces the file at path, with mode 0600. After an error the file has either the old or the
 // new content.
 func replaceFile(disk *timedDisk, path string, data []byte) error {
-	err := writeFile(disk, temporary(path), data)
+	err := disk.writeFile(temporary(path), data)
 	if err == nil {
 		err = os.Rename(temporary(path), path)
 	}
@@ -28,17 +28,6 @@ func replaceFile(disk *timedDisk, path string, data []byte) error {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return syncDir(disk, filepath.Dir(path))
-}
-
-func writeFile(disk *timedDisk, path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	if _, err = f.Write(data); err == nil {
-		err = disk.sync(f)
-	}
-	return errors.Join(err, f.Close())
 }
 
 // syncDir makes new, changed and removed names in a directory durable.

@@ -6,10 +6,12 @@
 //	voter            Raft's term, this node's vote, and the longest lease that it grants
 //	identity         the cluster that this node joined, its name there, and the cluster secret
 //	guard            the fenced addresses, so that the next start can fence them before it knows the cluster's state
+//	specification    the newest specification that this host has accepted
 //	hold             the lease and the addresses of a restart-hold; removed by the next start
 //	raft/            Raft's log (raft.db) and snapshots
-//	raft.discarded/  the previous raft/, if it was damaged or had diverged
+//	raft.discarded/  the previous raft/, if it was damaged, had diverged or was in an earlier format
 //	forgetting       present while ForgetCluster is in progress
+//	upgrading/       the files that Upgrade is about to put in place
 //	left             present after `vipctl leave`
 //	recovery-mode    created by an operator to start the daemon without running Raft
 //
@@ -25,17 +27,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
-)
-
-const (
-	formatVersion = 2
-	versionPrefix = "vipd data directory "
 )
 
 // Dir is an open data directory. It is safe for concurrent use.
@@ -51,7 +47,7 @@ type Dir struct {
 }
 
 // Open locks the data directory at path for this process. It creates the directory with mode 0700 if necessary, and
-// completes an interrupted ForgetCluster. Its errors include ErrLocked, ErrNewerVersion and ErrDamaged.
+// completes an interrupted ForgetCluster or Upgrade. Its errors include ErrLocked, ErrNewerVersion and ErrDamaged.
 func Open(path string) (*Dir, error) { return OpenOn(hostDisk{}, path) }
 
 // OpenOn is Open with a simulated or observed disk.
@@ -102,10 +98,11 @@ func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 // prepare creates missing files and reads the ID. The ID is created last, so if it exists, any other missing file
 // indicates damage.
 func (d *Dir) prepare() error {
-	if err := d.checkVersion(); err != nil {
+	version, err := d.Format()
+	if err != nil {
 		return err
 	}
-	if err := d.finishForget(); err != nil {
+	if err := d.finishForget(version); err != nil {
 		return err
 	}
 	text, err := readSealed(d.file("instance"))
@@ -121,33 +118,6 @@ func (d *Dir) prepare() error {
 	// The previous process may have renamed a file without syncing the directory. Then the new name is visible, but may
 	// not be on the disk yet.
 	return syncDir(d.disk, d.path)
-}
-
-func (d *Dir) checkVersion() error {
-	path := d.file("version")
-	data, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) && !exists(d.file("instance")) {
-		return replaceFile(d.disk, path, fmt.Appendf(nil, "%s%d\n", versionPrefix, formatVersion))
-	}
-	if err != nil {
-		return damaged(path, err)
-	}
-	number, _ := strings.CutPrefix(string(data), versionPrefix)
-	version, err := strconv.Atoi(strings.TrimSuffix(number, "\n"))
-	switch {
-	case err != nil || version < 1:
-		return damaged(path, fmt.Errorf("contains %q", data))
-	case version > formatVersion:
-		return fmt.Errorf("%w: %s has format %d, but this vipd supports %d; reinstall the newer vipd",
-			ErrNewerVersion, d.path, version, formatVersion)
-	case version < formatVersion:
-		return fmt.Errorf("%w: %s has format %d, but this vipd supports %d; "+
-			"reinstall the earlier vipd and save the specification (`vipctl get > FILE`), "+
-			"then stop vipd on all hosts, empty their data directories, "+
-			"create a cluster with this version, and run `vipctl apply --force -f FILE`",
-			ErrOlderVersion, d.path, version, formatVersion)
-	}
-	return nil
 }
 
 // createID initializes a new directory and returns its ID.

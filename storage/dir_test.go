@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -61,9 +62,9 @@ func TestVersion(t *testing.T) {
 		content string
 		want    error
 	}{
-		{"vipd data directory 1\n", ErrOlderVersion},
-		{"vipd data directory 2\n", nil},
-		{"vipd data directory 3\n", ErrNewerVersion},
+		{"vipd data directory 1\n", nil},
+		{fmt.Sprintf("vipd data directory %d\n", formatVersion), nil},
+		{fmt.Sprintf("vipd data directory %d\n", formatVersion+1), ErrNewerVersion},
 		{"vipd data directory 0\n", ErrDamaged},
 		{"vipd data directory \n", ErrDamaged},
 		{"", ErrDamaged},

@@ -57,7 +57,8 @@ const (
 	outliers    = 1
 )
 
-// timedDisk measures a disk's syncs. A hanging sync cannot be interrupted, but it can be reported.
+// timedDisk measures a disk's syncs, together with the writes before them: a frozen file system blocks in the write. A hang
+// cannot be interrupted, but it can be reported.
 type timedDisk struct {
 	disk  Disk
 	hangs chan struct{} // capacity 1: see Hangs
@@ -77,8 +78,30 @@ func (d *timedDisk) sync(f *os.File) error {
 	return d.measure(1, func() error { return d.disk.Sync(f) })
 }
 
-func (d *timedDisk) syncData(f *os.File) error {
-	return d.measure(1, func() error { return d.disk.SyncData(f) })
+// writeFile creates or truncates a file with mode 0600, and writes it durably.
+func (d *timedDisk) writeFile(path string, data []byte) error {
+	return d.measure(1, func() error {
+		f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
+		if err != nil {
+			return err
+		}
+		if _, err = f.Write(data); err == nil {
+			err = d.disk.Sync(f)
+		}
+		return errors.Join(err, f.Close())
+	})
+}
+
+// overwrite durably writes data at each of the offsets, which must not change the size of the file.
+func (d *timedDisk) overwrite(f *os.File, data []byte, offsets ...int64) error {
+	return d.measure(1, func() error {
+		for _, offset := range offsets {
+			if _, err := f.WriteAt(data, offset); err != nil {
+				return err
+			}
+		}
+		return d.disk.SyncData(f)
+	})
 }
 
 func (d *timedDisk) commit(write func() error) error {

@@ -13,8 +13,6 @@ var (
 	ErrLocked = errors.New("data directory is in use")
 	// ErrNewerVersion means that a newer vipd wrote the directory in a format that this one does not know.
 	ErrNewerVersion = errors.New("data directory was written by a newer vipd")
-	// ErrOlderVersion means that an older vipd wrote the directory in a format that is no longer supported.
-	ErrOlderVersion = errors.New("data directory was written by an earlier vipd")
 	// ErrDamaged means that a file does not contain what was written to it.
 	ErrDamaged = errors.New("damaged")
 )

@@ -20,19 +20,24 @@ func (d *Dir) ForgetCluster() error {
 	return nil
 }
 
-// finishForget completes a ForgetCluster that has begun, if there is one.
-func (d *Dir) finishForget() error {
+// finishForget completes a ForgetCluster that has begun, if there is one. version is the directory's format so far.
+func (d *Dir) finishForget(version int) error {
 	if !exists(d.file("forgetting")) {
 		return nil
 	}
 	// The order does not matter, because the file "forgetting" is removed last.
-	for _, name := range []string{"identity", "hold", "guard", "raft", "voter", "instance", "recovery-mode"} {
+	for _, name := range []string{"identity", "hold", "guard", "raft", "voter", "instance", "recovery-mode", "upgrading"} {
 		if err := errors.Join(os.RemoveAll(d.file(name)), os.RemoveAll(temporary(d.file(name)))); err != nil {
 			return err
 		}
 	}
 	if err := syncDir(d.disk, d.path); err != nil {
 		return err
+	}
+	if version != formatVersion {
+		if err := d.writeFormat(); err != nil {
+			return err
+		}
 	}
 	return os.Remove(d.file("forgetting"))
 }

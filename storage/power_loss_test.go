@@ -19,14 +19,19 @@ type cachingDisk struct {
 	t            *testing.T
 	root         string
 	mu           sync.Mutex
-	dirs         map[string]map[string]uint64 // inodes by directory and name
-	files        map[uint64][]byte            // content by inode
-	dead         bool                         // ignore syncs, as if the process had been killed before them
-	afterDirSync func()                       // if not nil, called with mu held
+	dirs         map[uint64]map[string]dirEntry // by inode and name
+	files        map[uint64][]byte              // content by inode
+	dead         bool                           // ignore syncs, as if the process had been killed before them
+	afterDirSync func()                         // if not nil, called with mu held
+}
+
+type dirEntry struct {
+	inode uint64
+	isDir bool
 }
 
 func newCachingDisk(t *testing.T) *cachingDisk {
-	return &cachingDisk{t: t, root: t.TempDir(), dirs: map[string]map[string]uint64{}, files: map[uint64][]byte{}}
+	return &cachingDisk{t: t, root: t.TempDir(), dirs: map[uint64]map[string]dirEntry{}, files: map[uint64][]byte{}}
 }
 
 func inodeOf(info os.FileInfo) uint64 { return info.Sys().(*syscall.Stat_t).Ino }
@@ -36,8 +41,8 @@ func (c *cachingDisk) SyncData(f *os.File) error { return c.Sync(f) }
 // Commit treats Raft's log as durable after a transaction. TestRaftLogIsSynced shows that bbolt syncs it.
 func (c *cachingDisk) Commit(write func() error) error {
 	err := write()
-	for _, name := range []string{"raft.db", "raft.db.new"} {
-		if f, err := os.Open(filepath.Join(c.root, "data", "raft", name)); err == nil {
+	for _, name := range []string{"raft/raft.db", "raft/raft.db.new", "upgrading/raft/raft.db", "upgrading/raft/raft.db.new"} {
+		if f, err := os.Open(filepath.Join(c.root, "data", name)); err == nil {
 			check(c.t, errors.Join(c.Sync(f), f.Close()))
 		}
 	}
@@ -60,13 +65,13 @@ func (c *cachingDisk) Sync(f *os.File) error {
 		return nil
 	}
 	entries, err := os.ReadDir(f.Name())
-	names := map[string]uint64{}
+	names := map[string]dirEntry{}
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil {
-			names[e.Name()] = inodeOf(info)
+			names[e.Name()] = dirEntry{inodeOf(info), info.IsDir()}
 		}
 	}
-	c.dirs[f.Name()] = names
+	c.dirs[inodeOf(info)] = names
 	if c.afterDirSync != nil {
 		c.afterDirSync()
 	}
@@ -80,20 +85,21 @@ func (c *cachingDisk) afterPowerLoss() string {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 	}
-	c.restore(c.root, to)
+	root, err := os.Stat(c.root)
+	check(c.t, err)
+	c.restore(inodeOf(root), to)
 	return filepath.Join(to, "data")
 }
 
-func (c *cachingDisk) restore(from, to string) {
-	for name, inode := range c.dirs[from] {
-		source := filepath.Join(from, name)
+func (c *cachingDisk) restore(dir uint64, to string) {
+	for name, e := range c.dirs[dir] {
 		target := filepath.Join(to, name)
-		if info, err := os.Stat(source); err == nil && info.IsDir() {
+		if e.isDir {
 			check(c.t, os.Mkdir(target, 0o700))
-			c.restore(source, target)
+			c.restore(e.inode, target)
 			continue
 		}
-		check(c.t, os.WriteFile(target, c.files[inode], 0o600))
+		check(c.t, os.WriteFile(target, c.files[e.inode], 0o600))
 	}
 }
 
@@ -208,4 +214,33 @@ func TestPowerLossAfterKill(t *testing.T) {
 	check(t, err)
 	diff(t, "cluster ID", read.ClusterID, summarize(t, disk.afterPowerLoss()).Cluster)
 	diff(t, "maximum lease", openStores(t, d).Voter.MaxLease(), summarize(t, disk.afterPowerLoss()).MaxLease)
+}
+
+// A power loss during an Upgrade leaves either all of the original files or all of the new ones.
+func TestPowerLossDuringAnUpgrade(t *testing.T) {
+	disk := newCachingDisk(t)
+	path := filepath.Join(disk.root, "data")
+	d, err := OpenOn(disk, path)
+	check(t, err)
+	check(t, d.WriteRaft(RaftContents{Term: 1, Entries: []*raft.Log{{Index: 1, Term: 1}}}))
+	check(t, errors.Join(d.SaveIdentity(Identity{ClusterID: "old"}), d.SaveHold(exampleHold()), d.SaveGuard(Guard{Index: 7})))
+	check(t, errors.Join(replaceFile(d.disk, d.file("version"), []byte(versionPrefix+"2\n")), d.Close()))
+	d, err = OpenOn(disk, path)
+	check(t, err)
+
+	before := summary{DataDirID: d.DataDirID(), Cluster: "old", Term: 1, Last: 1, Guard: 7, Hold: true}
+	after := summary{DataDirID: d.DataDirID(), Cluster: "new", Term: 4, Last: 2, Guard: 7, MaxLease: time.Second}
+	seen := map[summary]int{}
+	disk.afterDirSync = func() { seen[summarize(t, disk.afterPowerLoss())]++ }
+	check(t, d.Upgrade(func(next *Dir) error {
+		entries := []*raft.Log{{Index: 1, Term: 2}, {Index: 2, Term: 3}}
+		return errors.Join(
+			next.WriteRaft(RaftContents{Term: 4, MaxLease: time.Second, Entries: entries}),
+			next.SaveIdentity(Identity{ClusterID: "new"}))
+	}))
+	disk.afterDirSync = nil
+	if len(seen) != 2 || seen[before] == 0 || seen[after] == 0 {
+		t.Errorf("the directory was %+v, want only %+v and %+v", seen, before, after)
+	}
+	diff(t, "afterwards", after, summarize(t, disk.afterPowerLoss()))
 }

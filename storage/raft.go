@@ -94,7 +94,7 @@ func (r *Raft) TestWrite() error {
 		return err
 	}
 	scratch := temporary(r.log.path) + ".test"
-	err = writeFile(r.timedDisk, scratch, make([]byte, info.Size()+boltFirstSize))
+	err = r.writeFile(scratch, make([]byte, info.Size()+boltFirstSize))
 	return errors.Join(err, os.Remove(scratch))
 }
 

@@ -66,7 +66,7 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	if !s.has(index) {
 		return raft.ErrLogNotFound
 	}
-	entry, err := readEntry(s.bolt, s.path, index)
+	entry, err := readEntry(s.bolt, s.path, index, hasValidChecksum)
 	switch {
 	case !s.has(index): // it was deleted meanwhile
 		return raft.ErrLogNotFound
@@ -118,7 +118,7 @@ func (s *logStore) append(logs []*raft.Log) error {
 
 // add extends the span by an entry. It fails if the entry is corrupt or does not continue the chain.
 func (e *span) add(l *raft.Log) error {
-	if !isIntact(l) {
+	if !hasValidChecksum(l) {
 		return fmt.Errorf("the checksum of entry %d does not match", l.Index)
 	}
 	previous := binary.BigEndian.Uint32(l.Extensions)
@@ -132,8 +132,8 @@ func (e *span) add(l *raft.Log) error {
 
 func checksumOf(l *raft.Log) uint32 { return binary.BigEndian.Uint32(l.Extensions[4:]) }
 
-// isIntact reports whether an entry matches its checksum.
-func isIntact(l *raft.Log) bool {
+// hasValidChecksum reports whether an entry matches its checksum.
+func hasValidChecksum(l *raft.Log) bool {
 	return len(l.Extensions) == 8 && bytes.Equal(l.Extensions, extensions(l, binary.BigEndian.Uint32(l.Extensions)))
 }
 
@@ -156,7 +156,7 @@ func (s *logStore) delete(from, to uint64) error {
 		end.last = from - 1
 		end.checksum = 0
 		if end.first < from {
-			l, err := readEntry(s.bolt, s.path, end.last)
+			l, err := readEntry(s.bolt, s.path, end.last, hasValidChecksum)
 			if err != nil {
 				return err
 			}
@@ -193,7 +193,7 @@ func extensions(l *raft.Log, previous uint32) []byte {
 }
 
 // readEntry reads an entry that the log must have, and verifies it. Any failure wraps ErrDamaged.
-func readEntry(bolt *raftboltdb.BoltStore, path string, index uint64) (*raft.Log, error) {
+func readEntry(bolt *raftboltdb.BoltStore, path string, index uint64, isIntact func(*raft.Log) bool) (*raft.Log, error) {
 	l := new(raft.Log)
 	err := catchDamage(path, func() error { return bolt.GetLog(index, l) })
 	switch {

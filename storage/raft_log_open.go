@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -17,6 +16,8 @@ import (
 )
 
 const (
+	logFile = "raft/raft.db"
+
 	boltLockTimeout = time.Second
 	boltFirstSize   = 1 << 20 // avoids the extra sync of growing a small file
 	// logReserve is the space that is allocated beyond the end of the log. It takes thousands of ordinary entries.
@@ -26,22 +27,14 @@ const (
 // openLog copies Raft's log to a new file and opens that. When bbolt opens a damaged file for writing, it panics in a
 // goroutine of its own, where the panic cannot be recovered. Reading and rewriting the entries avoids that. If the disk has
 // no room for a copy, openLog keeps the file whose entries it has just verified, with the space that was reserved for it.
-//
-// The log is created before the identity, so a missing log is damage if the node has an identity.
 func (d *Dir) openLog(voter *voterFile, writes *writeGuard) (*logStore, error) {
-	path := filepath.Join(d.file("raft"), "raft.db")
-	var logs []*raft.Log
-	if exists(path) || exists(d.file("identity")) {
-		var err error
-		if logs, err = readLog(path); err != nil {
-			return nil, err
-		}
-	}
-	if err := checkLog(voter, path, logs); err != nil {
+	path := d.file(logFile)
+	logs, err := d.readLog(*voter.state.Load(), hasValidChecksum)
+	if err != nil {
 		return nil, err
 	}
 	s := &logStore{write: newDiskLock(), path: path, disk: d.disk, voter: voter, writes: writes}
-	err := d.disk.commit(func() error { return s.rewrite(logs) })
+	err = d.disk.commit(func() error { return s.rewrite(logs) })
 	if err != nil {
 		_ = os.Remove(temporary(path)) // best effort: the next start overwrites it
 	}
@@ -82,25 +75,33 @@ func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	}})
 }
 
-// checkLog checks that the log and the voter file are consistent. Raft writes a term before any entry of that term.
-func checkLog(v *voterFile, path string, logs []*raft.Log) error {
-	s := v.state.Load()
+// readLog returns all entries of the log, and checks that the voter file is consistent with them. Raft writes a term before
+// any entry of that term.
+//
+// The log is created before the identity, so a missing log is damage if the node has an identity.
+func (d *Dir) readLog(voter voterState, isIntact func(*raft.Log) bool) (logs []*raft.Log, err error) {
+	path := d.file(logFile)
+	if exists(path) || exists(d.file("identity")) {
+		if logs, err = readEntries(path, isIntact); err != nil {
+			return nil, err
+		}
+	}
 	last := new(raft.Log)
 	if len(logs) > 0 {
 		last = logs[len(logs)-1]
 	}
 	switch {
-	case last.Index < s.LogEnd:
-		return damaged(path, fmt.Errorf("it ends with entry %d, but once had entry %d", last.Index, s.LogEnd))
-	case last.Term > s.Term:
-		return damaged(v.file.Name(),
-			fmt.Errorf("its term is %d, but Raft's log has an entry of term %d", s.Term, last.Term))
+	case last.Index < voter.LogEnd:
+		return nil, damaged(path, fmt.Errorf("it ends with entry %d, but once had entry %d", last.Index, voter.LogEnd))
+	case last.Term > voter.Term:
+		return nil, damaged(d.file("voter"),
+			fmt.Errorf("its term is %d, but Raft's log has an entry of term %d", voter.Term, last.Term))
 	}
-	return nil
+	return logs, nil
 }
 
-// readLog returns all entries of a log, or an error that wraps ErrDamaged.
-func readLog(path string) (logs []*raft.Log, err error) {
+// readEntries returns all entries in a log's file, or an error that wraps ErrDamaged.
+func readEntries(path string, isIntact func(*raft.Log) bool) (logs []*raft.Log, err error) {
 	if err := checkMetaPages(path); err != nil {
 		return nil, damaged(path, err)
 	}
@@ -118,7 +119,7 @@ func readLog(path string) (logs []*raft.Log, err error) {
 			return err
 		}
 		for i := first; i <= last; i++ {
-			l, err := readEntry(bolt, path, i)
+			l, err := readEntry(bolt, path, i, isIntact)
 			if err != nil {
 				return err
 			}
@@ -147,7 +148,7 @@ func (s *logStore) rewrite(logs []*raft.Log) (err error) {
 	data, readErr := os.ReadFile(name)
 	err = errors.Join(err, readErr)
 	if err == nil {
-		err = writeFile(s.disk, name, data)
+		err = s.disk.writeFile(name, data)
 	}
 	if err == nil {
 		err = s.disk.reserve(name, int64(len(data))+logReserve)

@@ -53,6 +53,9 @@ func (s *snapshots) file(id string) string { return filepath.Join(s.dir, id) }
 // ids returns the IDs of all snapshots, the newest first.
 func (s *snapshots) ids() (ids []string, err error) {
 	entries, err := os.ReadDir(s.dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil // A copy of the data directory may lack an empty directory.
+	}
 	for _, e := range slices.Backward(entries) {
 		if !strings.HasSuffix(e.Name(), temporary("")) {
 			ids = append(ids, e.Name())
@@ -89,17 +92,32 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 // checkCoverage checks that an intact snapshot covers everything before the log's entries first to last. It removes
 // damaged snapshots that are not needed for that.
 func (s *snapshots) checkCoverage(first, last uint64) error {
-	ids, err := s.ids()
+	spare, err := s.findSpareDamage(first, last)
 	if err != nil {
 		return err
 	}
+	for _, name := range spare {
+		s.logger.Warn("removing a damaged snapshot; an older one and the log contain its data", "file", name)
+		if err := os.RemoveAll(name); err != nil {
+			return fmt.Errorf("remove a damaged snapshot: %w", err)
+		}
+	}
+	return nil
+}
+
+// findSpareDamage returns the files of the damaged snapshots. It fails unless an intact one covers everything before the log's
+// entries first to last.
+func (s *snapshots) findSpareDamage(first, last uint64) (spare []string, err error) {
+	ids, err := s.ids()
+	if err != nil {
+		return nil, err
+	}
 	var newest uint64 // the last index that an intact snapshot covers
 	var damage error
-	var bad []string
 	for _, id := range ids {
 		meta, _, err := s.Open(id)
 		if err != nil {
-			bad = append(bad, s.file(id))
+			spare = append(spare, s.file(id))
 			damage = errors.Join(damage, err)
 			continue
 		}
@@ -108,19 +126,12 @@ func (s *snapshots) checkCoverage(first, last uint64) error {
 	hasGap := first > newest+1
 	switch {
 	case last > 0 && hasGap && damage == nil:
-		return damaged(s.dir,
+		return nil, damaged(s.dir,
 			fmt.Errorf("the log begins with entry %d, and no snapshot covers the entries before it", first))
 	case damage != nil && (last == 0 || hasGap):
-		return damage
+		return nil, damage
 	}
-	for _, name := range bad {
-		s.logger.Warn("removing a damaged snapshot; an older one and the log contain its data",
-			"file", name, "error", damage)
-		if err := os.RemoveAll(name); err != nil {
-			return fmt.Errorf("remove a damaged snapshot: %w", err)
-		}
-	}
-	return nil
+	return spare, nil
 }
 
 // snapshotSink buffers the content of a new snapshot.

@@ -24,9 +24,9 @@ func (d *Dir) Specification() (AcceptedSpecification, error) {
 	return s, err
 }
 
-// ForgetSpecification deletes the accepted specification, if there is one.
+// ForgetSpecification deletes the accepted specification, and a discarded log with earlier ones. They may contain passwords.
 func (d *Dir) ForgetSpecification() error {
-	if err := os.Remove(d.file("specification")); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := errors.Join(os.RemoveAll(d.file("specification")), os.RemoveAll(d.file("raft.discarded"))); err != nil {
 		return fmt.Errorf("forget the specification: %w", err)
 	}
 	return syncDir(d.disk, d.path)

@@ -107,19 +107,27 @@ func createVoterFile(disk *timedDisk, path string) error {
 	return replaceFile(disk, path, bytes.Repeat(slot, voterFileSize/voterSlot))
 }
 
-// openVoterFile reads the file and rewrites its state. The previous process may have been killed between a write and
-// its sync, and the node must not act on state that a power loss could still undo.
-func openVoterFile(disk *timedDisk, path string) (*voterFile, error) {
+func readVoterFile(path string) (voterState, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, damaged(path, err)
+		return voterState{}, damaged(path, err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the voter file: %w", err)
+		return voterState{}, fmt.Errorf("read the voter file: %w", err)
 	}
 	s, err := parseVoterFile(data)
 	if err != nil {
-		return nil, damaged(path, err)
+		return voterState{}, damaged(path, err)
+	}
+	return s, nil
+}
+
+// openVoterFile reads the file and rewrites its state. The previous process may have been killed between a write and
+// its sync, and the node must not act on state that a power loss could still undo.
+func openVoterFile(disk *timedDisk, path string) (*voterFile, error) {
+	s, err := readVoterFile(path)
+	if err != nil {
+		return nil, err
 	}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -155,13 +163,8 @@ func (v *voterFile) change(change func(*voterState)) error {
 		return fmt.Errorf("write %s: %w", v.file.Name(), err)
 	}
 	first := int64(next.Sequence%2) * voterSlot
-	for _, at := range []int64{first, first + voterFileSize/2} {
-		if _, err := v.file.WriteAt(slot, at); err != nil {
-			return fmt.Errorf("write %s: %w", v.file.Name(), err)
-		}
-	}
-	if err := v.disk.syncData(v.file); err != nil {
-		return fmt.Errorf("sync %s: %w", v.file.Name(), err)
+	if err := v.disk.overwrite(v.file, slot, first, first+voterFileSize/2); err != nil {
+		return fmt.Errorf("write %s: %w", v.file.Name(), err)
 	}
 	v.state.Store(&next)
 	return nil
