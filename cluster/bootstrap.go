@@ -191,7 +191,7 @@ func (n *Node) joinListed(
 func (n *Node) applyFirstSpec(ctx context.Context, m *wiring.Member) (waits string, err error) {
 	view := m.View()
 	// Unlike SpecIndex, the serial number cannot be forged. It can be withheld; see signing.Signer.SetGroups.
-	hasSpecification := view.Signature.Serial != 0 || view.Rejected != ""
+	hasSpecification := view.Signature.Serial != 0 || len(view.Groups) > 0 || view.Rejected != nil
 	if hasSpecification || m.Me(view) == nil {
 		return "", nil
 	}

@@ -143,18 +143,21 @@ func (n *Node) verifyToken(ctx context.Context, token trust.Token) error {
 	return nil
 }
 
-// catchUpOnSecret gives a member that missed a rotation the secret of a verified token. It returns the token, whose
-// ticket is redeemed only if that was necessary.
+// catchUpOnSecret gives a member that missed a rotation, or a witness with invalid keys, the keys of a verified token. It
+// returns the token, whose ticket is redeemed only if that was necessary.
 func (n *Node) catchUpOnSecret(
 	ctx context.Context, m *wiring.Member, token trust.Token, progress api.Progress,
 ) (trust.Token, error) {
-	if _, known := m.Keyring.Find(token.Fingerprint()); known {
-		if m.Keyring.Outdated() {
-			return token, membership.ErrFormerToken
-		}
+	switch _, known := m.Keyring.Find(token.Fingerprint()); {
+	case !known:
+		progress("the cluster secret was rotated; fetching the new one")
+	case m.Keyring.Outdated():
+		return token, membership.ErrFormerToken
+	case m.Keyring.Credentials.IsValid():
 		return token, nil
+	default:
+		progress("the other nodes do not accept the keys of this witness; fetching new ones")
 	}
-	progress("the cluster secret was rotated; fetching the new one")
 	token, err := n.obtainSecret(ctx, token, progress)
 	if err != nil {
 		return token, err

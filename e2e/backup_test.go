@@ -6,7 +6,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
-	"vipd/cluster/spec"
+	"vipd/cluster/migrate"
 	"vipd/e2e/harness"
 )
 
@@ -33,12 +33,12 @@ func TestBackupAndRestore(t *testing.T) {
 	w.awaitHeld("web", holder, web4, web6)
 	at := time.Now()
 	w.step("restore the backup on a follower")
-	b, err := spec.ParseBackup("backup", text)
+	b, err := migrate.ParseBackup("backup", text)
 	s.Must(err)
 	b.LastGeneration = 5000 // as if the backup came from an earlier cluster
 	dry, err := api.Call(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b, DryRun: true})
 	s.Must(err)
-	result, err := api.Call(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b})
+	result, err := api.Call(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b, Prune: true})
 	s.Must(err)
 	if dry.Diff.String() != result.Diff.String() || len(result.Diff.Groups) != 2 || result.Profile == nil ||
 		result.LastGeneration != 5000 {

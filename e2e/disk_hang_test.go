@@ -127,6 +127,21 @@ func TestDiskHangs(t *testing.T) {
 	})
 }
 
+// A frozen file system blocks in the write, before any sync. An idle node has only its test writes to notice that.
+func TestIdleNodeNoticesAFrozenDisk(t *testing.T) {
+	t.Parallel()
+	s, disks := formOnDisks(t, 1, func(h *lab.Host) string { return blockDisk(t, h) })
+	n := s.Nodes[0]
+	s.Await("the history has the election, after which the log is idle", func(context.Context) error {
+		if events := s.vipctl(n, "events"); !strings.Contains(events, "elected") {
+			return errors.New(events)
+		}
+		return nil
+	})
+	hang(s, disks.at(n))
+	s.awaitCondition(n, condition.DiskHung, n.Name)
+}
+
 // nodeWithRole returns the only node with a role.
 func (s *scenario) nodeWithRole(role string) *harness.Node {
 	s.Helper()

@@ -243,18 +243,6 @@ func (u *upgrade) serveNoContent(n *harness.Node) {
 	}))
 }
 
-func (u *upgrade) vipctl(n *harness.Node, args ...string) string {
-	u.Helper()
-	return u.pipe(n, "", args...)
-}
-
-func (u *upgrade) pipe(n *harness.Node, stdin string, args ...string) string {
-	u.Helper()
-	out, err := n.Vipctl(u.Wait(), stdin, args...)
-	u.Must(err)
-	return out
-}
-
 // restart installs programs on a node and restarts its daemon. Afterwards, no node may have lost anything.
 func (u *upgrade) restart(n *harness.Node, bin string, hold bool) {
 	u.Helper()

@@ -178,6 +178,20 @@ func (s *scenario) drain(n *harness.Node, on bool) {
 	s.Must(api.Do(s.Wait(), s.leader().Client, api.DrainRequest{Node: n.Name, On: on}))
 }
 
+// vipctl runs vipctl on a node, and returns its output. The command must succeed.
+func (s *scenario) vipctl(n *harness.Node, args ...string) string {
+	s.Helper()
+	return s.pipe(n, "", args...)
+}
+
+// pipe is like vipctl, with a text as the standard input.
+func (s *scenario) pipe(n *harness.Node, stdin string, args ...string) string {
+	s.Helper()
+	out, err := n.Vipctl(s.Wait(), stdin, args...)
+	s.Must(err)
+	return out
+}
+
 // ip runs ip(8) on a node's host.
 func (s *scenario) ip(n *harness.Node, args ...string) string {
 	s.Helper()

@@ -69,6 +69,8 @@ func (s *Server) Register(h api.Handlers) {
 	on(h, s, handler.Checks)
 	on(h, s, handler.Spec)
 	on(h, s, handler.Apply)
+	on(h, s, handler.Rollback)
+	on(h, s, handler.Revisions)
 	on(h, s, handler.Profile)
 	on(h, s, handler.Backup)
 	on(h, s, handler.Restore)

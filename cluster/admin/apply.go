@@ -4,25 +4,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/condition"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
 	"vipd/cluster/status"
 )
 
-// maxPartialRetries is how often a change of individual groups is retried if the rest of the specification changes
-// concurrently.
-const maxPartialRetries = 5
-
 // Apply commits a specification. It returns when every group has a holder or is known to get none.
 func (h handler) Apply(ctx context.Context, r api.ApplyRequest, progress api.Progress) (api.ApplyResult, error) {
-	result, err := h.apply(ctx, r, progress)
-	for retries := 0; r.Partial && errors.Is(err, state.ErrSpecChanged) && retries < maxPartialRetries; retries++ {
-		result, err = h.apply(ctx, r, progress)
+	return h.applyAndWait(ctx, r, "", progress)
+}
+
+// applyAndWait is Apply with a prefix for the description of the change in the history.
+func (h handler) applyAndWait(
+	ctx context.Context, r api.ApplyRequest, prefix string, progress api.Progress,
+) (api.ApplyResult, error) {
+	result, err := h.apply(ctx, r, prefix, progress)
+	// The safety checks hold only for the specification that they have seen, so they are repeated if another change came first.
+	for r.Revision == nil && errors.Is(err, state.ErrSpecChanged) {
+		result, err = h.apply(ctx, r, prefix, progress)
 	}
 	if err != nil || r.DryRun {
 		return result, err
@@ -33,18 +34,18 @@ func (h handler) Apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 }
 
 // apply validates the specification, and commits it if it differs from the current one.
-func (h handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Progress) (api.ApplyResult, error) {
-	if !r.DryRun {
-		// A node that was partitioned may not know the current specification.
-		if err := h.Proposer.CatchUp(ctx); err != nil {
-			return api.ApplyResult{}, err
-		}
+func (h handler) apply(ctx context.Context, r api.ApplyRequest, prefix string, progress api.Progress) (api.ApplyResult, error) {
+	view, err := h.viewForChange(ctx, r.DryRun)
+	if err != nil {
+		return api.ApplyResult{}, err
 	}
-	view := h.Replica.View()
+	current := spec.Of(view)
 	next := spec.Spec{Groups: r.Groups, Checks: r.Checks}.Normal()
 	if r.Partial {
-		next = spec.Of(view).With(next, r.Delete)
-		r.Revision = &next.Revision
+		if _, err := h.Local.Specification(); err != nil {
+			return api.ApplyResult{}, err // The change would delete the groups that this host does not know.
+		}
+		next = current.With(next, r.Delete)
 	}
 	if err := h.validate(view, next, r.Force); err != nil {
 		return api.ApplyResult{}, err
@@ -52,27 +53,30 @@ func (h handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 	if r.ReadOnly {
 		// An exact diff would confirm guessed passwords, and the preflight would reveal which files exist on the nodes.
 		return api.ApplyResult{
-			Diff:     spec.CompareRedacted(spec.Of(view), next),
+			Diff:     spec.CompareRedacted(current, next),
 			DryRun:   true,
 			Warnings: []string{"you have read-only access, so passwords were not compared and the nodes were not consulted"},
 		}, nil
 	}
-	result := api.ApplyResult{Diff: spec.Compare(spec.Of(view), next), DryRun: r.DryRun}
+	result := api.ApplyResult{Diff: spec.Compare(current, next), DryRun: r.DryRun}
 	// While this host rejects the specification in the log, the diff is against the one that it has kept.
-	if !result.Diff.Changed && view.Rejected == "" {
+	if !result.Diff.Changed && view.Rejected == nil {
 		return result, nil
 	}
-	if r.Revision != nil && *r.Revision != view.SpecIndex {
-		return result, revisionConflict(*r.Revision, view)
+	if err := checkRevision(view, r.Revision); err != nil {
+		return result, err
 	}
 	if !r.Force {
 		if err := h.checkVRRPMasters(view, next.Groups); err != nil {
 			return result, err
 		}
 		progress("checking that the nodes can hold the groups")
-		warnings, err := h.preflight(ctx, view, next, result.Diff)
-		result.Warnings = warnings
-		if err != nil {
+		if result.Warnings, err = h.preflight(ctx, view, next, result.Diff); err != nil {
+			return result, err
+		}
+	}
+	if !r.Force && !r.Prune {
+		if err := checkRemovals(view, next, r.Delete, &result); err != nil {
 			return result, err
 		}
 	}
@@ -82,11 +86,39 @@ func (h handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 		return result, nil
 	}
 	progress("committing the specification")
-	err := h.Signer.SetGroups(ctx, state.SetGroups{Revision: r.Revision, Groups: next.Groups, Checks: next.Checks})
+	set := state.SetGroups{Revision: r.Revision, Groups: next.Groups, Checks: next.Checks, Summary: prefix + result.Diff.Summary()}
+	if r.Partial || view.SpecIndex != 0 { // A revision of 0 would lower the serial number; see signing.Signer.SetGroups.
+		set.Revision = &view.SpecIndex
+	}
+	err = h.Signer.SetGroups(ctx, set)
 	if errors.Is(err, state.ErrSpecChanged) {
-		err = revisionConflict(*r.Revision, h.Replica.View())
+		err = revisionConflict(view.SpecIndex, h.Replica.View())
 	}
 	return result, err
+}
+
+// viewForChange returns the state on which a change of the specification is based.
+func (h handler) viewForChange(ctx context.Context, dryRun bool) (*state.State, error) {
+	if !dryRun {
+		// A node that was partitioned may not know the current specification.
+		if err := h.Proposer.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
+	view := h.Replica.View()
+	if view.Cluster == "" {
+		return nil, fmt.Errorf("%s has not caught up with the cluster since its start; try again when `vipctl status` shows "+
+			"a quorum", h.Self.Node)
+	}
+	return view, nil
+}
+
+// checkRevision returns an error if a change is based on another revision than that of view. revision may be nil.
+func checkRevision(view *state.State, revision *uint64) error {
+	if revision != nil && *revision != view.SpecIndex {
+		return revisionConflict(*revision, view)
+	}
+	return nil
 }
 
 func revisionConflict(revision uint64, view *state.State) error {
@@ -103,47 +135,20 @@ func (h handler) Spec(ctx context.Context, r api.SpecRequest, progress api.Progr
 			return spec.Spec{}, err
 		}
 	}
-	return spec.Of(h.Replica.View()), nil
+	if r.Rejected {
+		return h.rejectedSpec()
+	}
+	stored, err := h.Local.Specification()
+	return spec.From(stored), err
 }
 
-// Profile returns the timing of the lease, after changing it if the request says so.
-func (h handler) Profile(ctx context.Context, r api.ProfileRequest, _ api.Progress) (state.Profile, error) {
-	if r.Set == nil {
-		return h.Replica.View().Profile, nil
+// rejectedSpec returns the specification in the log, without its revision so that it can be applied on this host.
+func (h handler) rejectedSpec() (spec.Spec, error) {
+	rejected := h.Replica.View().Rejected
+	if rejected == nil {
+		return spec.Spec{}, fmt.Errorf("%s has not rejected the cluster's specification; omit --rejected", h.Self.Node)
 	}
-	if err := r.Set.Validate(); err != nil {
-		return state.Profile{}, err
-	}
-	if err := checkLeaseIsFeasible(h.input(), r.Set.Lease); err != nil {
-		return state.Profile{}, err
-	}
-	if err := h.Proposer.Commit(ctx, state.Command{SetProfile: r.Set}); err != nil {
-		return state.Profile{}, err
-	}
-	return h.Replica.View().Profile, nil
-}
-
-// checkLeaseIsFeasible returns an error if a shorter lease would cost the local node its quorum, because it needs a voter whose
-// responses would come too late.
-func checkLeaseIsFeasible(in status.Input, lease time.Duration) error {
-	if lease >= in.State.Profile.Lease {
-		return nil
-	}
-	liveness := status.Liveness(in)
-	fast := 0
-	var tooSlow []string
-	for _, voter := range in.State.Voters.Names {
-		switch roundTrip := in.Peers[voter].RoundTrip; {
-		case liveness[voter] != api.Alive:
-		case roundTrip > status.MaxRoundTrip(lease):
-			tooSlow = append(tooSlow, fmt.Sprintf("the round trip to %s takes %v", voter, roundTrip.Round(time.Millisecond)))
-		default:
-			fast++
-		}
-	}
-	if len(tooSlow) == 0 || fast >= promise.Quorum(len(in.State.Voters.Names)) {
-		return nil
-	}
-	return fmt.Errorf("with a lease of %v, %s would have no quorum, because %s; choose a lease of at least twice that",
-		lease, in.Local.Name, condition.Enumerate(tooSlow))
+	s := spec.From(rejected.Specification)
+	s.Revision = 0
+	return s, nil
 }

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"vipd/cluster/api"
@@ -21,6 +23,9 @@ func (h handler) Backup(ctx context.Context, r api.BackupRequest, progress api.P
 	if err != nil && h.Replica.View().Cluster == "" {
 		return spec.Backup{}, err
 	}
+	if _, err := h.Local.Specification(); err != nil {
+		return spec.Backup{}, err
+	}
 	if err != nil || !h.Lease.HasLease() {
 		progress("this node has no quorum, so the backup may be out of date")
 	}
@@ -33,20 +38,31 @@ func (h handler) Backup(ctx context.Context, r api.BackupRequest, progress api.P
 
 // Restore commits a backup in a single command, and then waits like Apply.
 func (h handler) Restore(ctx context.Context, r api.RestoreRequest, progress api.Progress) (api.RestoreResult, error) {
-	if !r.DryRun {
-		if err := h.Proposer.CatchUp(ctx); err != nil {
-			return api.RestoreResult{}, err
-		}
-	}
-	view := h.Replica.View()
-	next, err := r.Backup.Served(view)
+	view, err := h.viewForChange(ctx, r.DryRun)
 	if err != nil {
 		return api.RestoreResult{}, err
 	}
-	if err := h.validate(view, next, r.Force); err != nil {
+	var earlier []spec.Spec
+	if len(r.Backup.Withheld) > 0 {
+		if earlier, err = earlierSpecs(view); err != nil {
+			return api.RestoreResult{}, err
+		}
+	}
+	restored := r.Backup.Restore(spec.Of(view), earlier...)
+	next := restored.Spec
+	if err := errors.Join(checkRevision(view, r.Revision), h.validate(view, next, r.Force)); err != nil {
 		return api.RestoreResult{}, err
 	}
 	result := api.RestoreResult{ApplyResult: api.ApplyResult{Diff: spec.Compare(spec.Of(view), next), DryRun: r.DryRun}}
+	if len(restored.Missing) > 0 {
+		result.Incomplete = &restored.Incomplete
+		result.Missing = restored.Missing
+	}
+	if !r.Force && !r.Prune {
+		if err := checkRemovals(view, next, nil, &result.ApplyResult); err != nil {
+			return result, err
+		}
+	}
 	if view.Profile != r.Backup.Profile {
 		result.Profile = &api.ProfileChange{From: view.Profile, To: r.Backup.Profile}
 	}
@@ -63,6 +79,7 @@ func (h handler) Restore(ctx context.Context, r api.RestoreRequest, progress api
 	restore := state.Restore{
 		Groups:         next.Groups,
 		Checks:         next.Checks,
+		Summary:        "restored a backup: " + cmp.Or(result.Diff.Summary(), "no group or check changed"),
 		Profile:        r.Backup.Profile,
 		LastGeneration: r.Backup.LastGeneration,
 		Voting:         result.Voting,

@@ -51,6 +51,7 @@ type Lease interface {
 // Local provides what only this node knows or can do. [wiring.Member] implements it and documents the methods.
 type Local interface {
 	SnapshotInput() status.Input
+	Specification() (state.Specification, error)
 	ActiveGroups() map[string]uint64
 	ReleaseGroups(ctx context.Context, progress api.Progress) error
 	FenceTimeLeft() time.Duration

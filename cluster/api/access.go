@@ -144,7 +144,7 @@ func (a Access) setOwnerAndMode(path string) error {
 func IsCommand(request any) bool {
 	switch r := request.(type) {
 	case StatusRequest, HealthRequest, MetricsRequest, WhyRequest, SimulateRequest, EventsRequest, ChecksRequest,
-		TokenListRequest, SecretStatusRequest, BondsRequest, BondPlanRequest:
+		RevisionsRequest, TokenListRequest, SecretStatusRequest, BondsRequest, BondPlanRequest:
 		return false
 	case SpecRequest:
 		return r.Consistent

@@ -41,8 +41,8 @@ type RequestError struct {
 
 func (e *RequestError) Error() string { return e.Text }
 
-// call sends a request and waits for the result. The error is a *RequestError, wraps ErrUnreachable, or comes from ctx
-// or EventsRequest.Each.
+// call sends a request and waits for the result. The error is a *RequestError or a *RemovalError, wraps
+// ErrUnreachable, or comes from ctx or EventsRequest.Each.
 func (c *Client) call(ctx context.Context, verb string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -70,6 +70,8 @@ func (c *Client) call(ctx context.Context, verb string, in, out any) error {
 			return c.unreachable(ctx, errors.New("the connection was closed before the result"))
 		case err != nil:
 			return c.unreachable(ctx, err)
+		case l.Removal != nil:
+			return l.Removal
 		case l.Error != "":
 			return &RequestError{Text: l.Error, Problems: l.Problems}
 		case l.Event != nil:

@@ -23,8 +23,7 @@ func planner() Handlers {
 		return ApplyResult{Diff: spec.Compare(spec.Spec{}, next)}, err
 	})
 	Handle(h, func(_ context.Context, r RestoreRequest, _ Progress) (RestoreResult, error) {
-		_, err := r.Backup.Served(state.New())
-		return RestoreResult{}, err
+		return RestoreResult{}, spec.Validate(r.Backup.Restore(spec.Spec{}).Spec)
 	})
 	Handle(h, func(_ context.Context, r ProfileRequest, _ Progress) (state.Profile, error) {
 		if r.Set == nil {

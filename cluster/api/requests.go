@@ -30,6 +30,8 @@ func (EventsRequest) verb() verb[EventsResult]           { return "events" }
 func (ChecksRequest) verb() verb[CheckList]              { return "checks" }
 func (SpecRequest) verb() verb[spec.Spec]                { return "spec" }
 func (ApplyRequest) verb() verb[ApplyResult]             { return "apply" }
+func (RollbackRequest) verb() verb[RollbackResult]       { return "rollback" }
+func (RevisionsRequest) verb() verb[RevisionList]        { return "revisions" }
 func (ProfileRequest) verb() verb[state.Profile]         { return "profile" }
 func (BackupRequest) verb() verb[spec.Backup]            { return "backup" }
 func (RestoreRequest) verb() verb[RestoreResult]         { return "restore" }

@@ -12,12 +12,13 @@ import (
 
 // line is one JSON line of a response. The last line has a Result or an Error.
 type line struct {
-	Progress string       `json:"progress,omitempty"`
-	Error    string       `json:"error,omitempty"`
-	Problems spec.Errors  `json:"problems,omitempty"` // the details of Error, if a specification is invalid
-	Event    *state.Event `json:"event,omitempty"`
-	Missed   bool         `json:"missed,omitempty"` // older events were deleted before they could be sent
-	Result   any          `json:"result,omitempty"`
+	Progress string        `json:"progress,omitempty"`
+	Error    string        `json:"error,omitempty"`
+	Problems spec.Errors   `json:"problems,omitempty"` // the details of Error, if a specification is invalid
+	Removal  *RemovalError `json:"removal,omitempty"`  // the details of Error, if it has that type
+	Event    *state.Event  `json:"event,omitempty"`
+	Missed   bool          `json:"missed,omitempty"` // older events were deleted before they could be sent
+	Result   any           `json:"result,omitempty"`
 }
 
 // response writes the lines of one response. It is safe for concurrent use, because handlers may report progress from

@@ -113,6 +113,7 @@ func (s *server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		last := line{Error: err.Error()}
 		errors.As(err, &last.Problems)
+		errors.As(err, &last.Removal)
 		_ = resp.writeLine(last)
 		return
 	}

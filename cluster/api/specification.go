@@ -1,6 +1,8 @@
 package api
 
 import (
+	"time"
+
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
@@ -11,6 +13,8 @@ type SpecRequest struct {
 	// Consistent returns a result that includes every command that has succeeded before. That requires a quorum.
 	// Otherwise the result is the node's local copy, which may be outdated during a partition.
 	Consistent bool `json:"consistent,omitempty"`
+	// Rejected asks for the specification in the log instead, if this host has rejected that one.
+	Rejected bool `json:"rejected,omitempty"`
 }
 
 // ApplyRequest replaces the cluster's specification, or only parts of it.
@@ -26,8 +30,56 @@ type ApplyRequest struct {
 	DryRun   bool          `json:"dry_run,omitempty"`
 	// ReadOnly limits what a dry run reveals. The server sets it for callers who may not send commands.
 	ReadOnly bool `json:"-"`
-	// Force skips the safety checks, such as whether any node could hold a new group.
+	// Force skips the safety checks, such as whether any node could hold a new group. It implies Prune.
 	Force bool `json:"force,omitempty"`
+	// Prune permits the removal of served addresses, which otherwise fails with a [RemovalError]. The groups in Delete do not
+	// need it.
+	Prune bool `json:"prune,omitempty"`
+}
+
+// RemovalError refuses a change that would remove served addresses. To make exactly that change, repeat the request with Prune
+// and this Revision.
+type RemovalError struct {
+	Addresses []state.Address `json:"addresses"`
+	Diff      spec.Diff       `json:"diff"`
+	Revision  uint64          `json:"revision"`
+}
+
+func (e *RemovalError) Error() string {
+	return "nothing was changed, because the cluster would stop serving " + spec.ListAddresses(e.Addresses) +
+		"; --dry-run shows the differences, and --prune permits the removal"
+}
+
+// RollbackRequest returns to an earlier specification. The fields other than To are those of [ApplyRequest].
+type RollbackRequest struct {
+	To       uint64  `json:"to,omitempty"` // the revision to return to; 0 selects the previous one
+	Revision *uint64 `json:"revision,omitempty"`
+	DryRun   bool    `json:"dry_run,omitempty"`
+	Force    bool    `json:"force,omitempty"`
+	Prune    bool    `json:"prune,omitempty"`
+}
+
+// RollbackResult contains the changes, made or planned.
+type RollbackResult struct {
+	ApplyResult
+	To uint64 `json:"to"`
+}
+
+// RevisionsRequest asks for the specifications to which a [RollbackRequest] can return.
+type RevisionsRequest struct{}
+
+// RevisionList lists the earlier specifications, the newest first.
+type RevisionList struct {
+	Current   uint64     `json:"current"`
+	Revisions []Revision `json:"revisions"`
+}
+
+// Revision describes an earlier specification, and the change that replaced it.
+type Revision struct {
+	Revision   uint64    `json:"revision"`
+	ReplacedAt time.Time `json:"replaced_at"`
+	ReplacedBy string    `json:"replaced_by"`
+	Change     string    `json:"change"`
 }
 
 // ApplyResult contains the changes, made or planned.
@@ -73,8 +125,11 @@ type BackupRequest struct {
 // RestoreRequest restores a backup.
 type RestoreRequest struct {
 	Backup spec.Backup `json:"backup"`
-	Force  bool        `json:"force,omitempty"` // even if a new address is a gateway of the hosts
+	Force  bool        `json:"force,omitempty"` // even if a new address is a gateway of the hosts; implies Prune
 	DryRun bool        `json:"dry_run,omitempty"`
+	// Revision and Prune are those of [ApplyRequest].
+	Revision *uint64 `json:"revision,omitempty"`
+	Prune    bool    `json:"prune,omitempty"`
 }
 
 // RestoreResult contains the changes, made or planned.
@@ -84,6 +139,9 @@ type RestoreResult struct {
 	Voting  *state.Voting  `json:"voting,omitempty"`  // nil if unchanged
 	// LastGeneration is set if the backup is newer than the cluster. All future generations will be higher.
 	LastGeneration uint64 `json:"last_generation,omitempty"`
+	// Incomplete and Missing are set if parts of the backup were not restored; see [spec.Restoration].
+	Incomplete *spec.Spec `json:"incomplete,omitempty"`
+	Missing    []string   `json:"missing,omitempty"`
 }
 
 // ProfileChange is a change of the lease profile.

@@ -36,17 +36,19 @@ const (
 	Paused               Code = "paused"
 	NoGroups             Code = "no_groups"
 
-	NodeFailed       Code = "node_failed"
-	NodeUnreachable  Code = "node_unreachable"
-	NodeStopped      Code = "node_stopped"
-	NodeWithoutLease Code = "node_without_lease"
-	NodeDrained      Code = "node_drained"
-	NodeUnfit        Code = "node_unfit"
-	RestartHold      Code = "restart_hold"
-	Drill            Code = "drill"
-	NodeRestarting   Code = "node_restarting"
-	SecretOutdated   Code = "secret_outdated"
-	UpgradePending   Code = "upgrade_pending"
+	NodeFailed         Code = "node_failed"
+	NodeUnreachable    Code = "node_unreachable"
+	NodeStopped        Code = "node_stopped"
+	NodeWithoutLease   Code = "node_without_lease"
+	NodeDrained        Code = "node_drained"
+	NodeUnfit          Code = "node_unfit"
+	RestartHold        Code = "restart_hold"
+	Drill              Code = "drill"
+	NodeRestarting     Code = "node_restarting"
+	SecretOutdated     Code = "secret_outdated"
+	WitnessHasSecret   Code = "witness_has_secret"
+	WitnessKeysInvalid Code = "witness_keys_invalid"
+	UpgradePending     Code = "upgrade_pending"
 
 	UDPBlocked      Code = "udp_blocked"
 	TCPBlocked      Code = "tcp_blocked"
@@ -135,10 +137,18 @@ var table = []Definition{
 			"on {node}.",
 	},
 	{
+		Code: WitnessKeysInvalid, Severity: Critical,
+		Message: "The other nodes do not accept the keys of the witness {node}",
+		Remedy: "Run `vipctl token` on a host and pass its output to `vipctl join -` on {node}, which keeps its data. " +
+			"Without a quorum, use `vipctl token --with-secret`.",
+	},
+	{
 		Code: SpecRejected, Severity: Critical,
-		Message: "{node} has rejected the cluster's specification, and keeps the last good one",
-		Remedy: "A witness may be compromised. Disconnect it and run `vipctl evict` for it; see SECURITY.md. If disks " +
-			"were rolled back instead, run `vipctl get | vipctl apply -f -` on {node}.",
+		Message: "{node} has rejected the cluster's specification",
+		Remedy: "A witness may be compromised: disconnect it and run `vipctl evict` for it; see SECURITY.md. The cause can " +
+			"also be a disk that was rolled back, or an upgrade from a release without signatures. On {node}, `vipctl get` " +
+			"prints the last good specification if there is one, and `vipctl get --rejected` the other. Review them, and " +
+			"pass the right one to `vipctl apply`.",
 	},
 	{
 		Code: NoQuorum, Severity: Critical,
@@ -325,6 +335,12 @@ var table = []Definition{
 		Code: SecretOutdated, Severity: Warning,
 		Message: "{node} missed a rotation of the cluster's secret, so the other nodes reject it",
 		Remedy:  "Run `vipctl token` on a member and pass its output to `vipctl join -` on {node}.",
+	},
+	{
+		Code: WitnessHasSecret, Severity: Info,
+		Message: "The witness {node} has the cluster secret, so it can configure the hosts",
+		Remedy: "Unless you trust {node} like a host, run `vipctl leave` there and add it again with `vipctl witness`. " +
+			"Then run `vipctl secret rotate`.",
 	},
 	{
 		Code: UpgradePending, Severity: Warning,

@@ -40,6 +40,10 @@ func (c *Control) composeReport() health.Report {
 			condition.OfNode(condition.DiskFailed, c.core.Self.Node, disk.Err.Error()))
 	}
 
+	if self := c.core.Self; self.EntryIn(c.core.Raft.View()).IsWitness() && !c.options.IsWitness() {
+		report.Conditions = append(report.Conditions, condition.OfNode(condition.WitnessHasSecret, self.Node, ""))
+	}
+
 	c.conditions.Stamp(report.Conditions, time.Now())
 	return report
 }

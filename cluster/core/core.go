@@ -171,9 +171,7 @@ func (c *Core) openLog() {
 		By:       c.options.By,
 		Check:    c.configuration.CheckCommand,
 	}
-	c.Signer = &signing.Signer{
-		OriginalID: membership.OriginalID(c.Identity.ClusterID), Keyring: c.Keyring, Proposer: c.Proposer,
-	}
+	c.Signer = signing.NewSigner(membership.OriginalID(c.Identity.ClusterID), c.Keyring, c.Proposer)
 	c.Rotator = rotation.NewRotator(rotation.Options{
 		Log: c.Log, Keyring: c.Keyring, Proposer: c.Proposer, Signer: c.Signer, Progress: c.Progress,
 	})
@@ -284,7 +282,7 @@ func (c *Core) Run(ctx context.Context) error {
 		c.mux.Run, c.serveCalls, c.Peers.Run, c.Progress.Run, c.Rotator.Run,
 		c.Membership.VerifyAtStartup, c.maintainMembership, c.watchSuccessors,
 		// The log.
-		c.leadership.Run, c.configuration.Run, c.watchDisk, c.rememberSpec, c.verifier.Run,
+		c.leadership.Run, c.configuration.Run, c.watchDisk, c.rememberSpec, c.verifier.Run, c.signIfUnsigned,
 		// The lease.
 		c.Lease.Run, c.registrar.Run, c.server.Run, c.announcer.Run, c.watchFence, c.host.StoreGuard,
 	)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"vipd/cluster/core/state"
@@ -23,8 +22,7 @@ const MaxBackupSize = 16 << 20
 // ErrInvalidBackup is returned for a file that is not a backup, or is truncated or corrupt.
 var ErrInvalidBackup = errors.New("invalid backup")
 
-// Backup is the content of a file written by `vipctl backup`. It includes passwords only on request, and never includes
-// the cluster secret.
+// Backup is the content of a file written by `vipctl backup`. It never includes the cluster secret.
 //
 // The file starts with a header line that gives the format version and the SHA-256 of the rest, which is indented JSON.
 type Backup struct {
@@ -78,19 +76,66 @@ func BackupOf(s *state.State, secrets bool) Backup {
 	return b
 }
 
-// Served returns the specification in the backup. Withheld passwords are taken from the current state, and it is an
-// error if one is missing there.
-func (b Backup) Served(now *state.State) (Spec, error) {
-	full, missing := Spec{Groups: b.Groups, Checks: b.Checks}.WithSecretsOf(Of(now))
-	if len(missing) > 0 {
-		return Spec{}, fmt.Errorf("the backup omits %s, and the cluster has no value to keep: "+
-			"restore a backup made with --secrets, or first apply a specification that contains them",
-			strings.Join(missing, ", "))
-	}
-	return full.Normal(), nil
+// Restoration is what a backup yields in a cluster.
+type Restoration struct {
+	Spec Spec
+	// Incomplete has the groups and checks that are not restored because a password is missing, with the other checks of those
+	// groups. Missing describes the passwords.
+	Incomplete Spec
+	Missing    []string
 }
 
-// head is the format of a backup's first line: the format version and the checksum of the body.
+// Restore returns the specification that the backup gives a cluster that now has current. A withheld password is taken from
+// that specification, or else from the first earlier one that has it. A group that still lacks one stays as it is in current.
+func (b Backup) Restore(current Spec, earlier ...Spec) Restoration {
+	saved := Spec{Groups: b.Groups, Checks: b.Checks}
+	full, missing := saved.WithSecretsOf(append([]Spec{current}, earlier...)...)
+	r := Restoration{Missing: missing}
+
+	complete := map[string]bool{} // by the name of a check
+	for _, c := range full.Checks {
+		if complete[c.Name] = !(Spec{Checks: []state.Check{c}}).isRedacted(); complete[c.Name] {
+			r.Spec.Checks = append(r.Spec.Checks, c)
+		}
+	}
+	skipped := map[string]bool{} // by the name of a group
+	for i, g := range full.Groups {
+		lacksCheck := slices.ContainsFunc(g.Checks, func(use state.CheckUse) bool { return !complete[use.Name] })
+		if skipped[g.Name] = lacksCheck || (Spec{Groups: []state.Group{g}}).isRedacted(); skipped[g.Name] {
+			r.Incomplete.Groups = append(r.Incomplete.Groups, saved.Groups[i])
+		} else {
+			r.Spec.Groups = append(r.Spec.Groups, g)
+		}
+	}
+	usedByIncomplete := checksOf(r.Incomplete.Groups)
+	r.Incomplete.Checks = slices.DeleteFunc(slices.Clone(saved.Checks), func(c state.Check) bool {
+		return complete[c.Name] && !usedByIncomplete[c.Name]
+	})
+
+	kept := slices.DeleteFunc(slices.Clone(current.Groups), func(g state.Group) bool { return !skipped[g.Name] })
+	r.Spec.Groups = append(r.Spec.Groups, kept...)
+	usedByKept := checksOf(kept)
+	for _, c := range current.Checks {
+		if usedByKept[c.Name] && !complete[c.Name] {
+			r.Spec.Checks = append(r.Spec.Checks, c)
+		}
+	}
+	r.Spec = r.Spec.Normal()
+	return r
+}
+
+// checksOf returns the names of the checks that groups use.
+func checksOf(groups []state.Group) map[string]bool {
+	used := map[string]bool{}
+	for _, g := range groups {
+		for _, use := range g.Checks {
+			used[use.Name] = true
+		}
+	}
+	return used
+}
+
+// backupHeader is the format of a backup's first line: the format version and the checksum of the body.
 const backupHeader = "vipd backup %d sha256 %x\n"
 
 // Marshal encodes the backup as a file.
@@ -106,38 +151,39 @@ func (b Backup) Marshal() ([]byte, error) {
 	return append(fmt.Appendf(nil, backupHeader, BackupFormat, sha256.Sum256(text)), text...), nil
 }
 
-// ParseBackup decodes a backup file and rejects unknown fields. The file name is used only in errors.
-func ParseBackup(file string, data []byte) (Backup, error) {
-	b, err := decodeBackup(data)
+// DecodeBackup verifies a backup file and decodes it into a [Backup], or into a struct that embeds one. It rejects unknown
+// fields. The file name is used only in errors.
+func DecodeBackup[T any](file string, data []byte, into *T) error {
+	text, err := backupBody(data)
 	if err != nil {
-		return Backup{}, fmt.Errorf("%s: %w", file, err)
+		return fmt.Errorf("%s: %w", file, err)
 	}
-	return b, nil
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(into); err != nil {
+		return fmt.Errorf("%s: %w: %w; a newer version may have written it", file, ErrInvalidBackup, err)
+	}
+	return nil
 }
 
-func decodeBackup(data []byte) (Backup, error) {
-	var b Backup
+// backupBody returns the JSON in a backup file, after checking its format, checksum and size.
+func backupBody(data []byte) ([]byte, error) {
 	first, text, _ := bytes.Cut(data, []byte("\n"))
 	var format int
 	var sum []byte
 	_, err := fmt.Sscanf(string(first)+"\n", backupHeader, &format, &sum)
 	switch {
 	case format > BackupFormat:
-		return b, fmt.Errorf("the backup has format %d, but this vipctl supports up to %d; use the release that made it",
+		return nil, fmt.Errorf("the backup has format %d, but this vipctl supports up to %d; use the release that made it",
 			format, BackupFormat)
 	case err != nil || format < 1:
-		return b, fmt.Errorf("%w: the header line of `vipctl backup` is missing", ErrInvalidBackup)
+		return nil, fmt.Errorf("%w: the header line of `vipctl backup` is missing", ErrInvalidBackup)
 	}
 	if actual := sha256.Sum256(text); !bytes.Equal(actual[:], sum) {
-		return b, fmt.Errorf("%w: checksum mismatch; the file was truncated or modified", ErrInvalidBackup)
+		return nil, fmt.Errorf("%w: checksum mismatch; the file was truncated or modified", ErrInvalidBackup)
 	}
 	if err := CheckJSONSize(text); err != nil {
-		return b, fmt.Errorf("%w: %w", ErrInvalidBackup, err)
+		return nil, fmt.Errorf("%w: %w", ErrInvalidBackup, err)
 	}
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&b); err != nil {
-		return Backup{}, fmt.Errorf("%w: %w; a newer version may have written it", ErrInvalidBackup, err)
-	}
-	return b, nil
+	return text, nil
 }

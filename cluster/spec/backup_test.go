@@ -66,9 +66,14 @@ func marshal(t testing.TB, b Backup) []byte {
 	return text
 }
 
+func parseBackup(file string, data []byte) (b Backup, err error) {
+	err = DecodeBackup(file, data, &b)
+	return b, err
+}
+
 func TestBackupRoundTrip(t *testing.T) {
 	b := exampleBackup(t)
-	got, err := ParseBackup("f", marshal(t, b))
+	got, err := parseBackup("f", marshal(t, b))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,15 +97,15 @@ func TestDamagedFileIsRejected(t *testing.T) {
 	for i := range good {
 		bad := append([]byte(nil), good...)
 		bad[i] ^= 4
-		if _, err := ParseBackup("f", bad); err == nil {
+		if _, err := parseBackup("f", bad); err == nil {
 			t.Errorf("accepted a backup whose byte %d is %q instead of %q", i, bad[i], good[i])
 		}
-		_, err := ParseBackup("f", good[:i])
+		_, err := parseBackup("f", good[:i])
 		if !errors.Is(err, ErrInvalidBackup) || !strings.HasPrefix(err.Error(), "f: ") {
 			t.Errorf("truncated at byte %d: %v", i, err)
 		}
 	}
-	if _, err := ParseBackup("f", append(good, '\n')); !errors.Is(err, ErrInvalidBackup) {
+	if _, err := parseBackup("f", append(good, '\n')); !errors.Is(err, ErrInvalidBackup) {
 		t.Errorf("with a trailing byte: %v", err)
 	}
 }
@@ -108,13 +113,13 @@ func TestDamagedFileIsRejected(t *testing.T) {
 func TestUnknownBackupContentIsRejected(t *testing.T) {
 	b := exampleBackup(t)
 	newer := strings.Replace(string(marshal(t, b)), "backup 1", "backup 2", 1)
-	_, err := ParseBackup("f", []byte(newer))
+	_, err := parseBackup("f", []byte(newer))
 	if err == nil || !strings.Contains(err.Error(), "format 2, but this vipctl supports up to 1") {
 		t.Errorf("a newer format: %v", err)
 	}
 	unknown := strings.Replace(string(marshal(t, b)), `"made"`, `"make"`, 1)
 	text := unknown[strings.Index(unknown, "\n")+1:]
-	_, err = ParseBackup("f", fmt.Appendf(nil, backupHeader+"%s", BackupFormat, sha256.Sum256([]byte(text)), text))
+	_, err = parseBackup("f", fmt.Appendf(nil, backupHeader+"%s", BackupFormat, sha256.Sum256([]byte(text)), text))
 	if !errors.Is(err, ErrInvalidBackup) {
 		t.Errorf("an unknown field: %v", err)
 	}
@@ -131,19 +136,55 @@ func TestPasswords(t *testing.T) {
 		t.Errorf("the backup lacks the requested password: %+v", fullBackup)
 	}
 	other := cluster(t, group("web", "192.0.2.99/24", "changed"))
-	served, err := redactedBackup.Served(other)
-	if err != nil || served.Groups[0].VRRP.AuthPass != "changed" ||
-		served.Groups[0].Addresses[0].Prefix.Addr().String() != "192.0.2.10" {
-		t.Errorf("the cluster's password is not kept: %+v, %v", served, err)
+	served := redactedBackup.Restore(Of(other)).Spec
+	if served.Groups[0].VRRP.AuthPass != "changed" || served.Groups[0].Addresses[0].Prefix.Addr().String() != "192.0.2.10" {
+		t.Errorf("the cluster's password is not kept: %+v", served)
 	}
 	if redactedBackup.Groups[0].VRRP.AuthPass != NotShown {
 		t.Error("the backup was changed")
 	}
-	if _, err := redactedBackup.Served(cluster(t)); err == nil || !strings.Contains(err.Error(), "--secrets") {
-		t.Errorf("a group without its password: %v", err)
+	served = redactedBackup.Restore(Spec{}, Spec{}, Of(other), Of(cluster(t, web))).Spec
+	if served.Groups[0].VRRP.AuthPass != "changed" {
+		t.Errorf("the password is not the newest one that the cluster had: %+v", served.Groups[0].VRRP)
 	}
-	if served, err := fullBackup.Served(cluster(t)); err != nil || served.Groups[0].VRRP.AuthPass != "secret" {
-		t.Errorf("with its password: %+v, %v", served, err)
+	if r := fullBackup.Restore(Spec{}); r.Missing != nil || r.Spec.Groups[0].VRRP.AuthPass != "secret" {
+		t.Errorf("with its password: %+v", r)
+	}
+}
+
+// A redacted backup restores every group that needs no missing password, and deletes none of the others.
+func TestIncompleteRestore(t *testing.T) {
+	script := func(name, path string, args ...string) state.Check {
+		return state.Check{Name: name, Script: &state.ScriptCheck{Path: path, Args: args}}
+	}
+	checked := func(name, address string, checks ...string) state.Group {
+		g := group(name, address, "")
+		for _, check := range checks {
+			g.Checks = append(g.Checks, state.CheckUse{Name: check})
+		}
+		return g
+	}
+	saved, _ := Spec{
+		Groups: []state.Group{
+			checked("db", "192.0.2.1/24", "login", "plain"), checked("mail", "192.0.2.2/24", "login"),
+			group("router", "192.0.2.3/24", "secret"), checked("web", "192.0.2.4/24", "plain"),
+		},
+		Checks: []state.Check{script("login", "/login", "secret"), script("plain", "/plain")},
+	}.WithoutSecrets()
+	current := Spec{
+		Groups: []state.Group{checked("mail", "192.0.2.22/24", "login"), checked("other", "192.0.2.5/24")},
+		Checks: []state.Check{script("login", "/another", "kept")},
+	}
+	want := Restoration{
+		Spec: Spec{
+			Groups: []state.Group{current.Groups[0], saved.Groups[3]}, Checks: []state.Check{current.Checks[0], saved.Checks[1]},
+		},
+		Incomplete: Spec{Groups: saved.Groups[:3], Checks: saved.Checks},
+		Missing:    []string{"the VRRP password of group router", "the arguments of check login (/login)"},
+	}
+	got := Backup{Groups: saved.Groups, Checks: saved.Checks}.Restore(current)
+	if d := cmp.Diff(want, got, equateAddresses); d != "" {
+		t.Errorf("(-want +got)\n%s", d)
 	}
 }
 
@@ -161,24 +202,16 @@ func TestArgumentsAndQueries(t *testing.T) {
 	if strings.Contains(string(text), "secret") {
 		t.Errorf("the backup contains a password: %s", text)
 	}
-	read, err := ParseBackup("f", text)
+	read, err := parseBackup("f", text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	served, err := read.Served(s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if d := cmp.Diff([]state.Check{script, page}, served.Checks); d != "" {
+	if d := cmp.Diff([]state.Check{script, page}, read.Restore(Of(s)).Spec.Checks); d != "" {
 		t.Errorf("(-backed up +restored)\n%s", d)
 	}
-	_, err = read.Served(state.New())
-	for _, want := range []string{
-		"the arguments of check db (/etc/vipd/scripts/db)", "the query of check page (http://127.0.0.1/)", "--secrets",
-	} {
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("restore into an empty cluster: want %q in the error: %v", want, err)
-		}
+	want := []string{"the arguments of check db (/etc/vipd/scripts/db)", "the query of check page (http://127.0.0.1/)"}
+	if d := cmp.Diff(want, read.Restore(Spec{}).Missing); d != "" {
+		t.Errorf("missing in an empty cluster (-want +got)\n%s", d)
 	}
 }
 
@@ -187,8 +220,8 @@ func FuzzParseBackup(f *testing.F) {
 	f.Add(marshal(f, exampleBackup(f)))
 	f.Add([]byte("vipd backup 1 sha256 44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a\n{}"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if b, err := ParseBackup("f", data); err == nil {
-			again, err := ParseBackup("f", marshal(t, b))
+		if b, err := parseBackup("f", data); err == nil {
+			again, err := parseBackup("f", marshal(t, b))
 			if d := cmp.Diff(b, again, equateAddresses); err != nil || d != "" {
 				t.Fatalf("%v\n%s", err, d)
 			}
@@ -196,7 +229,7 @@ func FuzzParseBackup(f *testing.F) {
 		// The checksum stops nearly all fuzzed input, so exercise the code behind it directly.
 		var b Backup
 		if err := json.Unmarshal(data, &b); err == nil {
-			_, _ = b.Served(state.New())
+			b.Restore(Spec{})
 		}
 	})
 }

@@ -33,7 +33,7 @@ type ItemDiff struct {
 	Name      string `json:"name"`
 	Action    Action `json:"action"`
 	Addresses int    `json:"addresses,omitempty"` // for a group, the number of addresses
-	What      string `json:"what,omitempty"`      // for a check, the result of What
+	What      string `json:"what,omitempty"`      // for a check, the result of What; for a group, its first addresses
 	// Changes describes each change for people, for example "priority 100 → 120" or "+ 10.0.0.7/24".
 	Changes []string `json:"changes,omitempty"`
 }
@@ -46,7 +46,7 @@ func Compare(old, new Spec) Diff {
 			return ItemDiff{Name: c.Name, What: What(c)}
 		}),
 		Groups: compare("groups[]", old.Groups, new.Groups, func(g *state.Group) ItemDiff {
-			return ItemDiff{Name: g.Name, Addresses: len(g.Addresses)}
+			return ItemDiff{Name: g.Name, Addresses: len(g.Addresses), What: ListAddresses(g.Addresses)}
 		}),
 	}
 	d.Changed = len(d.Groups)+len(d.Checks) > 0
@@ -117,31 +117,82 @@ func withoutEqualSecrets(old, new Spec) (Spec, Spec) {
 	return old, new
 }
 
+// maxListedAddresses limits how many addresses a message names.
+const maxListedAddresses = 8
+
+// ListAddresses names the first addresses of a list, and counts the rest.
+func ListAddresses(addresses []state.Address) string {
+	var names []string
+	for _, a := range addresses[:min(len(addresses), maxListedAddresses)] {
+		names = append(names, a.Prefix.String())
+	}
+	if more := len(addresses) - len(names); more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+func (i ItemDiff) kind() string {
+	if i.Addresses == 0 {
+		return "check"
+	}
+	return "group"
+}
+
 // String returns one line per changed check or group, such as "+ group web (2 addresses)".
 func (d Diff) String() string {
 	var b strings.Builder
 	for _, i := range slices.Concat(d.Checks, d.Groups) {
-		kind := "group"
-		var what string
-		switch i.Addresses {
-		case 0:
-			kind = "check"
-			what = i.What
-		case 1:
-			what = "1 address"
-		default:
+		what := i.What
+		if i.Addresses > 0 && (i.Action == Add || what == "") { // The operator's file has the addresses of a new group.
 			what = fmt.Sprintf("%d addresses", i.Addresses)
+			if i.Addresses == 1 {
+				what = "1 address"
+			}
 		}
 		switch i.Action {
 		case Add:
-			fmt.Fprintf(&b, "+ %s %s (%s)\n", kind, i.Name, what)
+			fmt.Fprintf(&b, "+ %s %s (%s)\n", i.kind(), i.Name, what)
 		case Remove:
-			fmt.Fprintf(&b, "- %s %s (%s)\n", kind, i.Name, what)
+			fmt.Fprintf(&b, "- %s %s (%s)\n", i.kind(), i.Name, what)
 		case Change:
-			fmt.Fprintf(&b, "~ %s %s: %s\n", kind, i.Name, strings.Join(i.Changes, ", "))
+			fmt.Fprintf(&b, "~ %s %s: %s\n", i.kind(), i.Name, strings.Join(i.Changes, ", "))
 		}
 	}
 	return b.String()
+}
+
+// Limits of a summary, in characters. The history keeps a thousand events in memory and in every snapshot.
+const (
+	maxSummary     = 1000
+	maxSummaryItem = 500
+)
+
+// Summary describes the changes in one line for the history, such as "group web removed (192.0.2.10/24)". Removals come
+// first, because a long list is cut off. The result is empty if nothing has changed.
+func (d Diff) Summary() string {
+	items := slices.Concat(d.Groups, d.Checks)
+	order := []Action{Remove, Change, Add}
+	slices.SortStableFunc(items, func(a, b ItemDiff) int {
+		return cmp.Compare(slices.Index(order, a.Action), slices.Index(order, b.Action))
+	})
+	verbs := map[Action]string{Add: "added", Change: "changed", Remove: "removed"}
+	var phrases []string
+	length := 0
+	for n, i := range items {
+		if length > maxSummary {
+			phrases = append(phrases, fmt.Sprintf("%d more", len(items)-n))
+			break
+		}
+		detail := []rune(cmp.Or(strings.Join(i.Changes, ", "), i.What))
+		if len(detail) > maxSummaryItem {
+			detail = append(detail[:maxSummaryItem], '…')
+		}
+		phrase := fmt.Sprintf("%s %s %s (%s)", i.kind(), i.Name, verbs[i.Action], string(detail))
+		phrases = append(phrases, phrase)
+		length += len(phrase)
+	}
+	return strings.Join(phrases, "; ")
 }
 
 // What briefly describes what a check tests, such as "process nginx". Unprivileged users see it, so it omits passwords.

@@ -2,6 +2,8 @@ package spec
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -25,7 +27,7 @@ func TestCompare(t *testing.T) {
 			"groups: [{name: b, interface: e, addresses: [10.0.0.1]}, {name: d, interface: e, addresses: [10.0.0.4]}]",
 			"groups: [{name: c, interface: e, addresses: [10.0.0.1, 10.0.0.2]}, {name: a, interface: e, addresses: " +
 				"[10.0.0.3]}, {name: d, interface: e, addresses: [10.0.0.4]}]",
-			"+ group a (1 address)\n- group b (1 address)\n+ group c (2 addresses)\n"},
+			"+ group a (1 address)\n- group b (10.0.0.1/32)\n+ group c (2 addresses)\n"},
 		{"the first group", "groups: []", groupWith("addresses: [10.0.0.1/24]"), "+ group web (1 address)\n"},
 		{
 			"addresses", groupWith("addresses: [10.0.0.1/24, 10.0.0.2/24]"),
@@ -129,10 +131,32 @@ func TestDiffJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `{"changed":true,"groups":[{"name":"new","action":"add","addresses":1},{"name":"old","action":"remove","addresses":1},` +
-		`{"name":"web","action":"change","addresses":1,"changes":["priority 100 → 7"]}]}`
+	want := `{"changed":true,"groups":[{"name":"new","action":"add","addresses":1,"what":"10.0.0.2/32"},` +
+		`{"name":"old","action":"remove","addresses":1,"what":"10.0.0.2/32"},` +
+		`{"name":"web","action":"change","addresses":1,"what":"10.0.0.1/32","changes":["priority 100 → 7"]}]}`
 	if diff := cmp.Diff(want, string(got)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestSummary(t *testing.T) {
+	before := mustParse(t, `groups:
+- {name: old, interface: e, addresses: [10.0.0.2]}
+- {name: web, interface: e, addresses: [10.0.0.1], notify: {any: {path: /n, args: [hunter2]}}}`)
+	after := mustParse(t, `groups:
+- {name: new, interface: e, addresses: [10.0.0.3]}
+- {name: web, interface: e, addresses: [10.0.0.1], priority: 7, notify: {any: {path: /n, args: [hunter3]}}}`)
+	got := Compare(before, after).Summary()
+	if !strings.HasPrefix(got, "group old removed (10.0.0.2/32); group web changed (priority 100 → 7, notify.any ") ||
+		!strings.HasSuffix(got, "; group new added (10.0.0.3/32)") || strings.Contains(got, "hunter") {
+		t.Errorf("Summary = %q", got)
+	}
+
+	huge := Diff{Groups: slices.Repeat([]ItemDiff{{
+		Name: "g", Action: Change, Addresses: 1, Changes: slices.Repeat([]string{"+ 10.0.0.1/32"}, 4000),
+	}}, 1000)}
+	if got := huge.Summary(); len(got) > 2*maxSummary || !strings.HasSuffix(got, "998 more") {
+		t.Errorf("the summary of a huge change has %d bytes: %s", len(got), got)
 	}
 }
 

@@ -78,14 +78,22 @@ func (s Spec) WithoutSecrets() (shown Spec, withheld []string) {
 	return shown, withheld
 }
 
-// WithSecretsOf replaces each NotShown with the value at the same place in other. missing describes the places for
-// which other has no value.
-func (s Spec) WithSecretsOf(other Spec) (full Spec, missing []string) {
+// isRedacted reports whether s has NotShown in place of a password.
+func (s Spec) isRedacted() bool {
+	_, missing := s.WithSecretsOf()
+	return len(missing) > 0
+}
+
+// WithSecretsOf replaces each NotShown with the value at the same place in the first of others that has one. missing
+// describes the places for which none has.
+func (s Spec) WithSecretsOf(others ...Spec) (full Spec, missing []string) {
 	known := map[string][]string{}
-	other.withSecrets(func(what string, value []string) []string {
-		known[what] = value
-		return value
-	})
+	for _, other := range slices.Backward(others) {
+		other.withSecrets(func(what string, value []string) []string {
+			known[what] = value
+			return value
+		})
+	}
 	full = s.withSecrets(func(what string, value []string) []string {
 		if !slices.Equal(value, redacted) {
 			return value

@@ -30,12 +30,15 @@ type Spec struct {
 var Reference string
 
 // Of returns the cluster's current specification.
-func Of(view *state.State) Spec {
-	s := Spec{Revision: view.SpecIndex}
-	for _, g := range view.Groups {
+func Of(view *state.State) Spec { return From(view.Specification()) }
+
+// From converts a specification from the form in which the replicated state has it.
+func From(stored state.Specification) Spec {
+	s := Spec{Revision: stored.Index}
+	for _, g := range stored.Groups {
 		s.Groups = append(s.Groups, *g)
 	}
-	for _, c := range view.Checks {
+	for _, c := range stored.Checks {
 		s.Checks = append(s.Checks, *c)
 	}
 	return s.Normal()

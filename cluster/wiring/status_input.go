@@ -54,14 +54,17 @@ func (m *Member) localFacts(cluster health.Cluster) status.Local {
 	if m.Membership.Removed.Load() {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.NodeRemoved, m.Self.Node, m.removalDetail(view)))
 	}
+	if !m.Keyring.Credentials.IsValid() {
+		local.Conditions = append(local.Conditions, condition.OfNode(condition.WitnessKeysInvalid, m.Self.Node, ""))
+	}
 	if m.Lease.Status().Replaced {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.DuplicateNode, m.Self.Node, ""))
 	}
 	if view.Nodes[m.Self.Node] == nil { // The status reads only the reports of members, and the view is empty after a boot.
 		local.Conditions = append(local.Conditions, condition.List(cluster.Own().Conditions).WithCode(condition.DiskFailed)...)
 	}
-	if view.Rejected != "" && m.Self.IsRegisteredIn(view) { // Before that, the node may be replaying old specifications.
-		local.Conditions = append(local.Conditions, condition.OfNode(condition.SpecRejected, m.Self.Node, view.Rejected))
+	if view.Rejected != nil && m.Self.IsRegisteredIn(view) { // Before that, the node may be replaying old specifications.
+		local.Conditions = append(local.Conditions, condition.OfNode(condition.SpecRejected, m.Self.Node, view.Rejected.Reason))
 	}
 	return local
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
+	"vipd/cluster/migrate"
 	"vipd/cluster/spec"
 )
 
@@ -26,7 +27,7 @@ type backupResult struct {
 
 func (c *ctl) backupCommand() *cobra.Command {
 	var r api.BackupRequest
-	var force bool
+	var force, redact bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write the cluster's configuration to a file",
@@ -34,17 +35,18 @@ func (c *ctl) backupCommand() *cobra.Command {
 with a checksum, for vipctl restore. The file also lists the members, for information only. If FILE
 is -, backup writes to standard output.
 
-The backup never contains the cluster's secret: nodes that join again get it with a token. Values
-that may be passwords are omitted: VRRP passwords, script arguments and URL queries. restore then
-keeps the cluster's current values. To restore into a new cluster, which has no such values, create
-the backup with --secrets. The file is readable only by its owner.
+The backup includes values that may be passwords: VRRP passwords, script arguments and URL queries.
+The file is therefore readable only by its owner. --redact omits those values, and such a backup
+restores completely only into a cluster that still knows them. The backup never contains the
+cluster's secret: nodes that join again get it with a token.
 
 When backup returns, the file has been synced to disk and verified. A failed backup leaves no file
 behind. An existing file is replaced only with --force.`,
 		Example: `  vipctl backup vipd-$(date +%F).backup
-  vipctl backup --secrets - | age -r KEY > vipd.backup.age`,
+  vipctl backup - | age -r KEY > vipd.backup.age`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			r.Secrets = r.Secrets && !redact
 			b, err := call(cmd.Context(), c, r)
 			if err != nil {
 				return err
@@ -68,7 +70,9 @@ behind. An existing file is replaced only with --force.`,
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "replace an existing file")
-	cmd.Flags().BoolVar(&r.Secrets, "secrets", false, "include VRRP passwords, script arguments and URL queries")
+	cmd.Flags().BoolVar(&r.Secrets, "secrets", true, "include VRRP passwords, script arguments and URL queries")
+	cmd.Flags().BoolVar(&redact, "redact", false, "omit VRRP passwords, script arguments and URL queries")
+	cmd.MarkFlagsMutuallyExclusive("secrets", "redact")
 	return cmd
 }
 
@@ -76,8 +80,7 @@ func backupText(r backupResult) string {
 	text := fmt.Sprintf("%s: cluster %s at index %d, groups: %d, checks: %d\n",
 		r.File, r.Cluster, r.Index, r.Groups, r.Checks)
 	if len(r.Secrets) > 0 {
-		text += fmt.Sprintf("omitted %s; to restore them to a new cluster, create the backup with --secrets\n",
-			strings.Join(r.Secrets, ", "))
+		text += fmt.Sprintf("omitted %s; a new cluster cannot restore the groups that need them\n", strings.Join(r.Secrets, ", "))
 	}
 	return text
 }
@@ -105,7 +108,7 @@ func writeBackup(name string, text []byte, replace bool) error {
 	if err != nil {
 		return err
 	}
-	if _, err := spec.ParseBackup(name, written); err != nil {
+	if _, err := migrate.ParseBackup(name, written); err != nil {
 		return fmt.Errorf("verify the backup: %w", err)
 	}
 	if err := os.Rename(f.Name(), name); err != nil {
@@ -123,7 +126,13 @@ func (c *ctl) restoreCommand() *cobra.Command {
 FILE is -, it reads standard input. The change is atomic. restore checks the file first, and rejects
 one that is damaged, incomplete, or from a newer version. --dry-run prints what would change.
 
-The settings of vipctl voters are restored too, unless the backup has the defaults.
+The settings of vipctl voters are restored too, unless the backup has the defaults. Like apply,
+restore needs a confirmation or --prune to remove a served address.
+
+A backup made with --redact, or by an earlier release without --secrets, lacks the values that may be
+passwords. restore takes them from the cluster's current or earlier specifications. If a group still
+lacks one, restore leaves that group as it is, restores the rest, and exits with 1. It prints such
+groups for you to complete and pass to vipctl group set.
 
 The cluster may be the original one or a new one, created with vipctl init. restore does not
 change its members or undo a drain, and groups that already exist stay on their nodes. The
@@ -137,17 +146,23 @@ generations that scripts receive from then on are higher than those of both the 
 			if err != nil {
 				return err
 			}
-			r.Backup, err = spec.ParseBackup(name, text)
+			r.Backup, err = migrate.ParseBackup(name, text)
 			if err != nil {
 				return err
 			}
-			return callAndPrint(cmd.Context(), c, r, func(result api.RestoreResult, p paint) string {
-				return restoreText(r.Backup, result, p)
-			})
+			result, err := callToChange(cmd.Context(), c, &r, &r.Prune, &r.Revision, args[0])
+			if err != nil {
+				return err
+			}
+			if err := c.print(result, func() string { return restoreText(r.Backup, result, paintFor(c.stdout)) }); err != nil {
+				return err
+			}
+			return incompleteError(result)
 		},
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "only print what would change")
-	cmd.Flags().BoolVar(&r.Force, "force", false, "restore even if a new address is a gateway of the hosts")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "restore even if a new address is a gateway of the hosts; implies --prune")
+	pruneFlag(cmd, &r.Prune)
 	return cmd
 }
 
@@ -162,5 +177,26 @@ func restoreText(b spec.Backup, r api.RestoreResult, p paint) string {
 	if r.LastGeneration != 0 {
 		text += fmt.Sprintf("~ generations continue above %d\n", r.LastGeneration)
 	}
-	return text + applyText(r.ApplyResult, p)
+	text += applyText(r.ApplyResult, p)
+	if r.Incomplete != nil {
+		if rest, err := spec.Marshal(*r.Incomplete); err == nil {
+			text += "\n# Not restored. Replace each " + spec.NotShown + ", and pass this to `vipctl group set -f -`.\n" + string(rest)
+		}
+	}
+	return text
+}
+
+// incompleteError names what a restore has left out. It returns nil if that is nothing.
+func incompleteError(r api.RestoreResult) error {
+	if r.Incomplete == nil {
+		return nil
+	}
+	var names []string
+	for _, g := range r.Incomplete.Groups {
+		names = append(names, "group "+g.Name)
+	}
+	if len(names) == 0 {
+		names = []string{"checks that no group uses"}
+	}
+	return fmt.Errorf("cannot restore %s, because the backup omits %s", strings.Join(names, ", "), strings.Join(r.Missing, ", "))
 }

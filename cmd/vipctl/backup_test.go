@@ -13,6 +13,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
+	"vipd/cluster/migrate"
 	"vipd/cluster/spec"
 )
 
@@ -54,7 +55,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Error("an existing file was replaced without --force")
 	}
 	do("", "backup", "--force", file, "-o", "json")
-	got, err := spec.ParseBackup(file, must(os.ReadFile(file)))
+	got, err := migrate.ParseBackup(file, must(os.ReadFile(file)))
 	if err != nil {
 		t.Fatal(err)
 	}

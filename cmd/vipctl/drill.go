@@ -47,7 +47,7 @@ The exit code is 0 if the drill passed, and 1 if it failed or was refused.`,
 				return c.print(plan, func() string { return drillPlanText(plan, paintFor(c.stdout)) })
 			}
 			fmt.Fprintln(c.stderr, drillPlanText(plan, paintFor(c.stderr)))
-			if !yes && !c.confirm(ctx, "Start the drill?") {
+			if !yes && !c.confirm(ctx, c.stdin, "Start the drill?") {
 				return errors.New("the drill was not started; answer yes, or pass --yes")
 			}
 			if !cmd.Flags().Changed("timeout") {
@@ -59,17 +59,6 @@ The exit code is 0 if the drill passed, and 1 if it failed or was refused.`,
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would happen")
 	return cmd
-}
-
-// confirm asks a question on standard error and reports whether the answer is yes. The end of the input and an
-// interrupt mean no.
-func (c *ctl) confirm(ctx context.Context, question string) bool {
-	fmt.Fprint(c.stderr, question, " [y/N] ")
-	answer := c.readLine(ctx)
-	if columns, _ := terminalSize(c.stdin); columns == 0 || !strings.HasSuffix(answer, "\n") {
-		fmt.Fprintln(c.stderr) // no terminal has echoed a newline
-	}
-	return slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer)))
 }
 
 func (c *ctl) drill(ctx context.Context, r api.DrillRequest) error {

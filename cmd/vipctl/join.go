@@ -96,9 +96,9 @@ func (c *ctl) readToken(ctx context.Context, args []string, file string) (string
 
 // readTokenText reads a file, or standard input for -. On a terminal, it prompts for a single line.
 func (c *ctl) readTokenText(ctx context.Context, file string) (string, error) {
-	if columns, _ := terminalSize(c.stdin); file == "-" && columns > 0 {
+	if file == "-" && isTerminal(c.stdin) {
 		fmt.Fprint(c.stderr, "Join token: ")
-		return c.readLine(ctx), nil
+		return readLine(ctx, c.stdin), nil
 	}
 	_, text, err := c.read(file)
 	return string(text), err

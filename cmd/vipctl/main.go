@@ -94,8 +94,8 @@ Exit codes: 0 done; 1 refused, failed, or timed out; 2 wrong usage; 3 vipd is no
 		c.statusCommand(), c.bondCommand(), c.checksCommand(), c.whyCommand(), c.simulateCommand(), c.doctorCommand(),
 		c.eventsCommand(), c.watchCommand(), c.reportCommand(), c.versionCommand())
 	group("Configure:",
-		c.applyCommand(), c.validateCommand(), c.getCommand(), c.groupCommand(), c.importCommand(), c.profileCommand(),
-		c.schemaCommand(), c.hashPasswordCommand(), c.backupCommand(), c.restoreCommand())
+		c.applyCommand(), c.rollbackCommand(), c.validateCommand(), c.getCommand(), c.groupCommand(), c.importCommand(),
+		c.profileCommand(), c.schemaCommand(), c.hashPasswordCommand(), c.backupCommand(), c.restoreCommand())
 	group("Operate:",
 		c.moveCommand(), c.drainCommand(), c.undrainCommand(), c.pauseCommand(), c.resumeCommand(),
 		c.drillCommand(), c.restartHoldCommand(), c.reloadCommand(), c.handOverCommand())

@@ -48,10 +48,10 @@ the key http.password in the node file. The password itself is not stored anywhe
 		Example: `  systemd-ask-password | vipctl hash-password      # does not echo the password
   pwgen 20 1 | tee /dev/tty | vipctl hash-password`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if columns, _ := terminalSize(c.stdin); columns > 0 {
+			if isTerminal(c.stdin) {
 				fmt.Fprint(c.stderr, "Password: ")
 			}
-			password := strings.TrimRight(c.readLine(cmd.Context()), "\r\n")
+			password := strings.TrimRight(readLine(cmd.Context(), c.stdin), "\r\n")
 			if password == "" {
 				return usagef("no password on standard input")
 			}

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -20,7 +18,10 @@ func (c *ctl) applyCommand() *cobra.Command {
 		Long: `apply replaces the cluster's specification with the contents of a file. Groups and checks that are
 not in the file are removed. apply prints the differences, and returns when every group has a holder
 and all running nodes have applied the change. It waits at most two seconds for a node that hangs.
-To change only some groups, see vipctl group.
+To change only some groups, see vipctl group. To undo a change, see vipctl rollback.
+
+A change that removes a served address needs a confirmation. apply asks for it on a terminal, and
+otherwise refuses the change unless --prune or --force is given.
 
 vipctl get prints the specification with a revision line. If the file has that line and the
 specification has changed since, apply rejects the file, so that two people do not overwrite each
@@ -51,8 +52,9 @@ man vipd-spec explains every key, and so does /usr/share/doc/vipd/docs/reference
 If the file has an error, apply prints its line, changes nothing, and exits with 1.`,
 		Example: `  vipctl apply -f vips.yaml
   vipctl apply -f vips.yaml --dry-run --exit-code
+  vipctl apply -f vips.yaml --prune
   vipctl get | sed s/eth0/eth1/ | vipctl apply -f -`,
-	}, api.ApplyRequest{}, "skip the checks against the hosts, and ignore the revision")
+	}, api.ApplyRequest{}, "skip the checks against the hosts, and ignore the revision; implies --prune")
 }
 
 // applyFile makes cmd send r with the specification from the file named by -f. force is the usage of --force.
@@ -73,7 +75,7 @@ func (c *ctl) applyFile(cmd *cobra.Command, r api.ApplyRequest, force string) *c
 		if wanted.Revision != 0 && !r.Force && !r.Partial {
 			r.Revision = &wanted.Revision
 		}
-		result, err := call(cmd.Context(), c, r)
+		result, err := callToChange(cmd.Context(), c, &r, &r.Prune, &r.Revision, file)
 		var refused *api.RequestError
 		if errors.As(err, &refused) && refused.Problems != nil {
 			return refused.Problems.In(name, text)
@@ -91,6 +93,7 @@ func (c *ctl) applyFile(cmd *cobra.Command, r api.ApplyRequest, force string) *c
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false,
 		"exit with 4 if the specification changes, or would with --dry-run")
 	applyFlags(cmd, &r, force)
+	pruneFlag(cmd, &r.Prune)
 	return cmd
 }
 
@@ -118,22 +121,6 @@ func (c *ctl) read(file string) (name string, text []byte, err error) {
 	}
 	text, err = spec.ReadFile(file, maxInput)
 	return file, text, err
-}
-
-// readLine reads one line from standard input, including its newline if it has one. It returns "" if ctx ends first,
-// so that Ctrl-C interrupts a prompt.
-func (c *ctl) readLine(ctx context.Context) string {
-	lines := make(chan string, 1)
-	go func() { // A read of standard input cannot be canceled. It ends with the process.
-		line, _ := bufio.NewReader(c.stdin).ReadString('\n')
-		lines <- line
-	}()
-	select {
-	case line := <-lines:
-		return line
-	case <-ctx.Done():
-		return ""
-	}
 }
 
 func applyText(r api.ApplyResult, p paint) string {
@@ -185,7 +172,11 @@ has durations in nanoseconds.
 get reads the local node's state, so it works without a quorum, but may be out of date on a node
 that is partitioned or catching up. With --consistent, the result includes every apply that has
 completed. That needs a quorum and the permission to send commands, because it writes an entry to
-the Raft log.`,
+the Raft log.
+
+get fails on a node that does not know the specification yet. A host that has rejected the cluster's
+specification prints the last one that it has accepted. --rejected prints the other one, which a
+compromised witness may have written: review it before you apply it.`,
 		Example: `  vipctl get > vips.yaml
   vipctl get -o json | jq '.groups | length'
   vipctl get --consistent --timeout 5s`,
@@ -205,6 +196,7 @@ the Raft log.`,
 		},
 	}
 	cmd.Flags().BoolVar(&r.Consistent, "consistent", false, "confirm with a quorum that the specification is current")
+	cmd.Flags().BoolVar(&r.Rejected, "rejected", false, "print the specification that this host has rejected")
 	return cmd
 }
 
@@ -220,17 +212,18 @@ changes it at the same time. man vipd-spec describes the file format.`,
 	return cmd
 }
 
-// forceGroupsUsage describes --force for changes to individual groups.
-const forceGroupsUsage = "skip the checks against the hosts"
+// forceUsage describes --force for changes that do not name a revision.
+const forceUsage = "skip the checks against the hosts; implies --prune"
 
 func (c *ctl) groupSetCommand() *cobra.Command {
 	return c.applyFile(&cobra.Command{
 		Use:   "set -f FILE",
 		Short: "Add or replace the groups in a file",
 		Long: `set adds the groups and checks in a file to the specification, in place of those with the same
-names. It prints the differences, and returns when the groups have been assigned to nodes.`,
+names. It prints the differences, and returns when the groups have been assigned to nodes. Like
+apply, it needs a confirmation or --prune to remove a served address.`,
 		Example: "  vipctl group set -f web.yaml --dry-run\n  vipctl group set -f web.yaml",
-	}, api.ApplyRequest{Partial: true}, forceGroupsUsage)
+	}, api.ApplyRequest{Partial: true}, forceUsage)
 }
 
 func (c *ctl) groupDeleteCommand() *cobra.Command {
@@ -239,7 +232,8 @@ func (c *ctl) groupDeleteCommand() *cobra.Command {
 		Use:   "delete GROUP...",
 		Short: "Delete groups",
 		Long: `delete removes groups from the specification, together with the checks that only they used. Their
-addresses are removed from the hosts. It is not an error if a group does not exist.`,
+addresses are removed from the hosts. It is not an error if a group does not exist. delete asks for
+no confirmation, and vipctl rollback undoes it.`,
 		Example:           "  vipctl group delete web --dry-run\n  vipctl group delete web",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: c.complete("GROUP"),
@@ -248,6 +242,6 @@ addresses are removed from the hosts. It is not an error if a group does not exi
 			return callAndPrint(cmd.Context(), c, r, applyText)
 		},
 	}
-	applyFlags(cmd, &r, forceGroupsUsage)
+	applyFlags(cmd, &r, "skip the checks against the hosts")
 	return cmd
 }

@@ -158,7 +158,7 @@ func (c *Cluster) Apply(ctx context.Context, groups ...state.Group) (api.ApplyRe
 	if err != nil {
 		return api.ApplyResult{}, err
 	}
-	return api.Call(ctx, n.Client, api.ApplyRequest{Groups: groups})
+	return api.Call(ctx, n.Client, api.ApplyRequest{Groups: groups, Prune: true})
 }
 
 // Node returns the node of that name, or nil.

@@ -107,17 +107,20 @@ func (s *TokenServer) redeem(ctx context.Context, request TokenRequest, source s
 		return trust.Secret{}, err
 	}
 	view := s.proposer.Raft.View()
-	if !request.Witness {
-		return secret, nil
-	}
 	if !witnessOnly && view.IsSingleUse(hash) {
-		// The witness could otherwise erase this use from the log, and present the token again as a host.
-		if err := s.signer.SpendToken(ctx, hash); err != nil {
+		// A witness that has seen the token could otherwise erase this use from the log, and present the token as a host.
+		if err := s.signer.SpendToken(ctx, hash, spentBy(hash, request)); err != nil {
 			return trust.Secret{}, err
 		}
 	}
+	if !request.Witness {
+		return secret, nil
+	}
 	return secret.ForWitness(view.Cluster, request.Node, view.Index)
 }
+
+// spentBy returns the entry of [state.Signature.SpentTokens] that lets the request which has spent a token be repeated.
+func spentBy(hash string, request TokenRequest) string { return hash + "/" + request.attemptID() }
 
 // findToken returns the hash under which the state records the request's token, and whether the token admits only a
 // witness.
@@ -146,8 +149,9 @@ func (s *TokenServer) findToken(
 	}
 	// The secret depends only on facts that a witness cannot forge.
 	wantsSecret := hash == hostHash && !request.Witness
+	spent := view.Signature.SpentTokens
 	switch {
-	case wantsSecret && slices.Contains(view.Signature.SpentTokens, hash):
+	case wantsSecret && slices.Contains(spent, hash) && !slices.Contains(spent, spentBy(hash, request)):
 		return "", false, state.ErrNoToken
 	case trust.TicketHasExpired(request.Key, time.Now()):
 		return "", false, state.ErrTokenExpired

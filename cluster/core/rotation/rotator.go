@@ -216,7 +216,7 @@ func (r *Rotator) advance(ctx context.Context, view *state.State) error {
 	step := NextStep(view, r.ReportOf)
 	if step.To != "" {
 		// A host that joins later gets only the next secret, and must be able to verify the specification with it.
-		if view.Rejected != "" || view.Signature.MACs[rotation.Next] == nil {
+		if view.Rejected != nil || view.Signature.MACs[rotation.Next] == nil {
 			return r.signAgain(ctx)
 		}
 		return r.commit(ctx, state.Rotate{To: step.To, Next: rotation.Next, Ready: step.Ready}, r.proposer.Node)

@@ -28,7 +28,9 @@ func TestSignaturesOfFormerReleases(t *testing.T) {
 		frozen.Must(t, err)
 		parsed, err := spec.Parse("every_key.yaml", text)
 		frozen.Must(t, err)
-		signature := state.Signature{Serial: 7, SpentTokens: []string{"first", "second"}}
+		signature := state.Signature{
+			Serial: 7, SpentTokens: []string{"first", "second"}, Revisions: []state.RevisionDigest{{Index: 3, SHA256: "ab"}},
+		}
 		signed := message(cluster, digestOf(state.SpecificationOf(parsed.Groups, parsed.Checks)), signature)
 		signature.MACs = map[string][]byte{keyring.Current().Fingerprint(): keyring.Current().SpecificationMAC(signed)}
 		for field, value := range reflect.ValueOf(signature).Fields() {

@@ -87,11 +87,7 @@ func (v *Verifier) Verify(committed, previous *state.State) *state.State {
 
 	reason := v.objection(v.seen)
 	if reason == "" {
-		if !v.seen.isSameAs(v.accepted) || v.seen.Index != v.accepted.Index {
-			loop.Wake(v.unsaved)
-		}
-		v.accepted = v.seen
-		return committed
+		return v.accept(committed)
 	}
 	if v.options.Self.IsRegisteredIn(committed) && v.logged != committed.SignedAt {
 		v.logged = committed.SignedAt
@@ -100,9 +96,34 @@ func (v *Verifier) Verify(committed, previous *state.State) *state.State {
 	return committed.Keeping(v.accepted.Specification, reason, previous)
 }
 
+// accept makes the specification of a committed state the accepted one, and returns the view. A token that this host knows to
+// be spent stays so, even if a witness or a recovery has brought back an earlier signature. The caller holds mu.
+func (v *Verifier) accept(committed *state.State) *state.State {
+	if !v.seen.addsNothingTo(v.accepted) || v.seen.Index != v.accepted.Index {
+		loop.Wake(v.unsaved)
+	}
+	signature := withSpent(v.seen.Signature, v.accepted.Signature.SpentTokens)
+	v.accepted = v.seen
+	v.accepted.Signature = signature
+	if len(signature.SpentTokens) == len(committed.Signature.SpentTokens) {
+		return committed
+	}
+	view := *committed
+	view.Signature = signature
+	return &view
+}
+
+// Accepted returns the specification that this host has accepted last, in this process or an earlier one. Its index is 0 if
+// there is none.
+func (v *Verifier) Accepted() state.Specification {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.accepted.Specification
+}
+
 // objection returns why a specification is unacceptable, or "". The caller holds mu.
 func (v *Verifier) objection(offered hashed) string {
-	if offered.isSameAs(v.accepted) {
+	if offered.addsNothingTo(v.accepted) {
 		return "" // The secret that signed it may have been replaced since.
 	}
 	signature := offered.Signature
@@ -141,12 +162,14 @@ func (v *Verifier) Run(ctx context.Context) error {
 }
 
 func (v *Verifier) save() error {
-	v.mu.Lock()
-	accepted := v.accepted.Specification
-	v.mu.Unlock()
-	text, err := json.Marshal(accepted)
+	return Accept(v.options.Dir, v.options.OriginalID, v.Accepted())
+}
+
+// Accept records in a data directory that its host has accepted a specification of a cluster.
+func Accept(dir *storage.Dir, originalID string, s state.Specification) error {
+	text, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	return v.options.Dir.SaveSpecification(storage.AcceptedSpecification{Cluster: v.options.OriginalID, Specification: text})
+	return dir.SaveSpecification(storage.AcceptedSpecification{Cluster: originalID, Specification: text})
 }

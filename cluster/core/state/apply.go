@@ -82,7 +82,7 @@ type change struct {
 }
 
 func (c *change) run(cmd Command) error {
-	if cmd.Init == nil && c.Cluster == "" {
+	if cmd.Init == nil && cmd.Import == nil && c.Cluster == "" {
 		return ErrNoCluster
 	}
 	_, op := cmd.operation()

@@ -45,6 +45,7 @@ type Command struct {
 	Rotate         *Rotate         `json:"rotate,omitempty"`
 	SetToken       *SetToken       `json:"set_token,omitempty"`
 	Recover        *Recover        `json:"recover,omitempty"`
+	Import         *Import         `json:"import,omitempty"`
 }
 
 // operation is the payload of a Command. If apply returns an error, the change is discarded.

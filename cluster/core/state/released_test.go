@@ -185,9 +185,15 @@ func writeLog(t *testing.T) []byte {
 
 	web.Priority = 120
 	mail := group("mail", "192.0.2.11/24") // It takes over the address of db.
-	commit(operator, Command{SetGroups: &SetGroups{Groups: []Group{mail, web}, Checks: checks, Sign: sign("s1", "h1")}})
+	replace := func() Sign {
+		next := sign("s1", "h1")
+		next.Signature.Revisions = append([]RevisionDigest{{Index: s.SpecIndex, SHA256: "ab"}}, s.Signature.Revisions...)
+		return next
+	}
+	commit(operator, Command{SetGroups: &SetGroups{Groups: []Group{mail, web}, Checks: checks, Sign: replace(), Summary: "mail"}})
 	commit(operator, Command{Restore: &Restore{
-		Groups: []Group{db, web}, Checks: checks, Sign: sign("s1", "h1"), Profile: LAN, LastGeneration: 100, Voting: &Voting{Limit: 5},
+		Groups: []Group{db, web}, Checks: checks, Sign: replace(), Summary: "restored",
+		Profile: LAN, LastGeneration: 100, Voting: &Voting{Limit: 5},
 	}})
 
 	commit(operator, Command{Leave: &Leave{Node: "w", Evict: true}})
@@ -199,6 +205,11 @@ func writeLog(t *testing.T) []byte {
 		Command{Rotate: &Rotate{To: PhaseUse, Next: "s2", Ready: []string{"a", "b", "c"}}},
 		Command{Rotate: &Rotate{To: PhaseEnded, Next: "s2"}})
 	commit(operator, Command{Recover: &Recover{Cluster: "c1-g2-ab", Node: "a"}})
+
+	imported := rawSnapshot(t, s)
+	s = New()
+	commit("a", Command{Import: &Import{Snapshot: imported}})
+	propose(true, "a", Command{Import: &Import{Snapshot: imported}})
 
 	requireEveryCommand(t, applied)
 	log.Snapshot = rawSnapshot(t, s)

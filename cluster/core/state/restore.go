@@ -14,6 +14,7 @@ type Restore struct {
 	Groups  []Group `json:"groups"`
 	Checks  []Check `json:"checks,omitempty"`
 	Sign    Sign    `json:"sign,omitzero"`
+	Summary string  `json:"summary,omitempty"` // see SetGroups.Summary
 	Profile Profile `json:"profile"`
 	// LastGeneration is State.LastGeneration at the time of the backup. Later generations exceed both this value and
 	// the cluster's own counter.
@@ -28,7 +29,7 @@ func (r Restore) apply(c *change) error {
 	}
 	backupIsAhead := r.LastGeneration > c.LastGeneration
 	c.LastGeneration = max(c.LastGeneration, r.LastGeneration)
-	if err := (SetGroups{Groups: r.Groups, Checks: r.Checks, Sign: r.Sign}).apply(c); err != nil {
+	if err := r.setGroups().apply(c); err != nil {
 		return err
 	}
 	if backupIsAhead {
@@ -40,6 +41,11 @@ func (r Restore) apply(c *change) error {
 		}
 	}
 	return r.Profile.apply(c)
+}
+
+// setGroups returns the part of the command that replaces the specification.
+func (r Restore) setGroups() SetGroups {
+	return SetGroups{Groups: r.Groups, Checks: r.Checks, Sign: r.Sign, Summary: r.Summary}
 }
 
 // renumber raises every assignment's generation above that of the backup. Other systems may have seen the backup's

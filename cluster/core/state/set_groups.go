@@ -18,6 +18,8 @@ type SetGroups struct {
 	Groups   []Group `json:"groups"`
 	Checks   []Check `json:"checks,omitempty"`
 	Sign     Sign    `json:"sign,omitzero"`
+	// Summary describes the change for the history. Without it, the history only names the groups and checks that differ.
+	Summary string `json:"summary,omitempty"`
 }
 
 func (s SetGroups) apply(c *change) error {
@@ -57,7 +59,9 @@ func (s SetGroups) apply(c *change) error {
 	}
 
 	s.updateAssignments(c, groups, owners)
-	c.record(Event{Kind: EventApplied, Reason: cmp.Or(strings.Join(changes, "; "), "nothing changed")})
+	summary := cmp.Or(s.Summary, strings.Join(changes, "; "), "nothing changed")
+	c.record(Event{Kind: EventApplied, Reason: summary})
+	c.keepRevisions(summary)
 	c.Groups = groups
 	c.Checks = checks
 	c.Cataloged = catalogOf(groups)

@@ -15,8 +15,12 @@ type Signature struct {
 	// Serial is higher for each later specification, and 0 before the first.
 	Serial uint64 `json:"serial"`
 	// SpentTokens has the hashes of tokens that must never again be exchanged for the secret. The signature
-	// covers them, so a witness cannot revive such a token.
+	// covers them, so a witness cannot revive such a token. A further entry, HASH/ATTEMPT, exempts the request that has
+	// used the token, because its response may have been lost.
 	SpentTokens []string `json:"spent_tokens,omitempty"`
+	// Revisions lists earlier specifications that a host has accepted, the newest first. The signature covers the list, so
+	// a witness cannot plant a specification for a rollback either.
+	Revisions []RevisionDigest `json:"revisions,omitempty"`
 	// MACs has a message authentication code for each secret that the host had, by the secret's fingerprint.
 	MACs map[string][]byte `json:"macs,omitempty"`
 }

@@ -1,6 +1,9 @@
 package state
 
-import "cmp"
+import (
+	"cmp"
+	"encoding/json"
+)
 
 // Specification is the part of a [State] that says what the hosts execute and configure, with its signature.
 type Specification struct {
@@ -22,6 +25,16 @@ func SpecificationOf(groups []Group, checks []Check) Specification {
 	return s
 }
 
+// Content returns the groups and checks as JSON, in which the keys of maps are sorted. Signatures depend on these bytes, so
+// a field that is added to a group or a check has to be omitted while it is zero.
+func (s Specification) Content() []byte {
+	text, err := json.Marshal(Specification{Groups: s.Groups, Checks: s.Checks})
+	if err != nil {
+		panic(err) // Marshal fails only for unsupported types.
+	}
+	return append(text, '\n')
+}
+
 // SharesContent reports in constant time whether two specifications come from the same command or snapshot. A false
 // result does not prove that they differ.
 func (s Specification) SharesContent(other Specification) bool {
@@ -33,11 +46,17 @@ func (s *State) Specification() Specification {
 	return Specification{Index: s.SpecIndex, Groups: s.Groups, Checks: s.Checks, Signature: s.Signature}
 }
 
+// Rejection is a replicated specification on which a host does not act.
+type Rejection struct {
+	Specification Specification
+	Reason        string
+}
+
 // Keeping returns the view of a host that rejects the specification of s, and keeps an earlier one. A group that s lacks
 // keeps the assignment that it had in the host's previous view, so that its holder continues to serve it.
 func (s *State) Keeping(kept Specification, reason string, previous *State) *State {
 	view := *s
-	view.Rejected = reason
+	view.Rejected = &Rejection{Specification: s.Specification(), Reason: reason}
 	view.SpecIndex = kept.Index
 	view.Groups = kept.Groups
 	view.Checks = kept.Checks

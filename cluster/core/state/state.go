@@ -42,9 +42,11 @@ type State struct {
 	// Signature is that of the specification, and SignedAt the index of the command that last set it.
 	Signature Signature `json:"signature,omitzero"`
 	SignedAt  uint64    `json:"signed_at,omitempty"`
-	// Rejected is set only in the view of a host that rejects the replicated specification, and says why; see
-	// [State.Keeping].
-	Rejected string `json:"-"`
+	// Rejected is set only in the view of a host that rejects the replicated specification; see [State.Keeping].
+	Rejected *Rejection `json:"-"`
+	// Revisions are the specifications before the current one, the newest first. A host may rely only on those that match
+	// Signature.Revisions.
+	Revisions []Revision `json:"revisions,omitempty"`
 	// LastGeneration is the highest generation issued to any assignment.
 	LastGeneration uint64 `json:"last_generation"`
 	// Paused is non-nil while an operator has suspended automatic moves.

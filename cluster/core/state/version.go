@@ -12,10 +12,29 @@ import (
 // release, every new field or command therefore needs a higher CommandVersion, which [Command.MinVersion] must return
 // for commands that use it. The leader rejects such commands until all members support them. A test enforces this with
 // testdata/fields.txt.
-const CommandVersion = 1
+const CommandVersion = 2
+
+// RevisionsVersion is the command version from which a cluster keeps earlier specifications and describes their changes.
+const RevisionsVersion = 2
 
 // MinVersion returns the lowest command version that can represent c.
-func (c Command) MinVersion() int { return 1 }
+func (c Command) MinVersion() int {
+	var set SetGroups
+	switch _, op := c.operation(); op := op.(type) {
+	case *Import:
+		return 2
+	case *SetGroups:
+		set = *op
+	case *Restore:
+		set = op.setGroups()
+	case *Sign:
+		set.Sign = *op
+	}
+	if set.Summary != "" || len(set.Sign.Signature.Revisions) > 0 {
+		return RevisionsVersion
+	}
+	return 1
+}
 
 // SetVersion records that all members support a command version, which may be used from then on. The version never
 // decreases, and a node that does not support it cannot join.

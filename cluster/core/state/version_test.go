@@ -108,7 +108,7 @@ func setField(v reflect.Value, path []int) {
 func TestVersionInUseRises(t *testing.T) {
 	const next = CommandVersion + 1
 	s := oneNode(t)
-	if s.Version != CommandVersion {
+	if s.Version != 1 {
 		t.Errorf("a new cluster uses version %d", s.Version)
 	}
 	s = mustApply(t, s, Command{SetVersion: &SetVersion{Version: next}})

@@ -43,7 +43,8 @@ type Credentials struct {
 // keySet is a node's certificate and the verifier for its peers. It is immutable; a change of secrets replaces it.
 type keySet struct {
 	*verifier
-	cert *tls.Certificate
+	cert    *tls.Certificate
+	isValid bool // the verifier accepts cert
 }
 
 // NewCredentials returns the credentials of a node. Its certificate is issued with secret, and it accepts certificates
@@ -84,6 +85,10 @@ func (c *Credentials) SetRevocationCheck(isRevoked func(witness string, issuedAt
 func (c *Credentials) OnHandshake(observe func(node, fingerprint string, err error)) {
 	c.onHandshake.Store(&observe)
 }
+
+// IsValid reports whether this node's certificate passes verification. That can fail only on a witness, which cannot issue
+// itself another.
+func (c *Credentials) IsValid() bool { return c.current.Load().isValid }
 
 // LastWrongCluster returns the most recent WrongClusterError of Dial, or nil if there was none.
 func (c *Credentials) LastWrongCluster() *WrongClusterError { return c.wrongCluster.Load() }
@@ -255,7 +260,7 @@ func (c *Credentials) rekey(secrets []Secret, former []state.FormerSecret) error
 
 	c.secrets = secrets
 	c.former = former
-	c.current.Store(&keySet{verifier: verifier, cert: cert})
+	c.current.Store(&keySet{verifier: verifier, cert: cert, isValid: issuedBy(cert.Leaf, verifier.accepted)})
 	for conn := range c.conns {
 		if !verifier.accepts(conn.fingerprint) {
 			conn.abort()

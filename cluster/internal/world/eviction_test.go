@@ -184,6 +184,12 @@ func TestRetryDoesNotReuseToken(t *testing.T) {
 		}
 		expectUsed("retry under another name", redeem("y", true))
 		expectUsed("retry for the secret instead of a witness's keys", redeem("z", false))
+		first := token
+		token, _ = trust.ParseToken(w.token(holder))
+		if err := errors.Join(redeem("z", false), redeem("z", false)); err != nil {
+			w.Fail("redeem a token for the secret and retry: %v", err)
+		}
+		token = first
 		mustCall(holder, api.RemoveRequest{Node: witness.Name, Force: true})
 		expectUsed("retry after the removal of a witness", redeem("z", true))
 	})

@@ -132,7 +132,7 @@ func TestWitnessCannotConfigureHosts(t *testing.T) {
 					groups[0].Addresses = append(groups[0].Addresses, state.Address{Prefix: forbidden, Interface: "eth0"})
 					mustCall(holder, api.ApplyRequest{Groups: groups})
 					forged := f.log().State.Specification()
-					mustCall(holder, api.ApplyRequest{Groups: groupsOf(w.setup)})
+					w.apply(holder, groupsOf(w.setup)...)
 					w.Move("g1", holder)
 					w.Sleep(time.Second)
 					forged.Signature = signature(forged.Signature, f.log().State.Signature)
@@ -243,6 +243,26 @@ func TestHostJoinsAfterARotation(t *testing.T) {
 	})
 }
 
+// A recovery can lose the signature that spent a token. A host that still has it must accept the recovered specification.
+func TestRecoveryLosesASpentToken(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, other, survivor := roles(w)
+		survivor.PowerOff()
+		mustCall(leader, api.TokenRevokeRequest{ID: mustCall(leader, api.TokenRequest{}).ID})
+		w.Sleep(time.Second)
+		leader.PowerOff()
+		other.PowerOff()
+		survivor.Start()
+		w.Sleep(5 * time.Second)
+		mustCall(survivor, api.RecoverRequest{Lost: []string{leader.Name, other.Name}, DownFor: time.Hour, Yes: true})
+		w.Settle()
+		other.Start()
+		w.Sleep(5 * time.Second)
+		w.joinWith(other, w.token(survivor))
+		w.expectGoodSpecification(false, survivor, other)
+	})
+}
+
 func TestWitnessCannotReviveAToken(t *testing.T) {
 	need.Time(t)
 	for name, spend := range map[string]func(w *World, at, witness *Host) (token string){
@@ -250,6 +270,12 @@ func TestWitnessCannotReviveAToken(t *testing.T) {
 			mustCall(witness, api.LeaveRequest{})
 			token := w.token(at)
 			w.joinWith(witness, token)
+			return token
+		},
+		"a host's": func(w *World, at, _ *Host) string {
+			mustCall(w.Host("b"), api.LeaveRequest{})
+			token := w.token(at)
+			w.joinWith(w.Host("b"), token)
 			return token
 		},
 		"revoked": func(_ *World, at, _ *Host) string {

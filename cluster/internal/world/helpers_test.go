@@ -125,7 +125,7 @@ func (w *World) learner() *Host {
 
 // apply replaces the specification with the given groups.
 func (w *World) apply(at *Host, groups ...state.Group) {
-	mustCall(at, api.ApplyRequest{Groups: groups})
+	mustCall(at, api.ApplyRequest{Groups: groups, Prune: true})
 }
 
 func setProfile(w *World, at *Host, profile state.Profile) {

@@ -1,0 +1,46 @@
+package admin
+
+import (
+	"net/netip"
+	"slices"
+
+	"vipd/cluster/api"
+	"vipd/cluster/core/state"
+	"vipd/cluster/spec"
+)
+
+// checkRemovals refuses a change that removes served addresses, except those of the groups that it deletes by name. In a dry
+// run it adds a warning to result instead.
+func checkRemovals(view *state.State, next spec.Spec, deleted []string, result *api.ApplyResult) error {
+	kept := map[netip.Addr]bool{}
+	for _, g := range next.Groups {
+		for _, a := range g.Addresses {
+			kept[a.Unique()] = true
+		}
+	}
+	var removed []state.Address
+	for _, g := range servedGroups(view) {
+		if !slices.Contains(deleted, g.Name) {
+			removed = append(removed, g.Addresses...)
+		}
+	}
+	removed = slices.DeleteFunc(removed, func(a state.Address) bool { return kept[a.Unique()] })
+	switch {
+	case len(removed) == 0:
+	case result.DryRun:
+		result.Warnings = append(result.Warnings,
+			"the cluster would stop serving "+spec.ListAddresses(removed)+", which needs a confirmation or --prune")
+	default:
+		return &api.RemovalError{Addresses: removed, Diff: result.Diff, Revision: view.SpecIndex}
+	}
+	return nil
+}
+
+// servedGroups returns the groups on which clients may depend. That includes one that is down at the moment, but not one that
+// has never had a holder. A host without an accepted specification cannot tell, and returns all groups in the log.
+func servedGroups(view *state.State) []state.Group {
+	if view.Rejected != nil && view.SpecIndex == 0 {
+		return spec.From(view.Rejected.Specification).Groups
+	}
+	return slices.DeleteFunc(spec.Of(view).Groups, func(g state.Group) bool { return view.Assignments[g.Name].IsNew() })
+}
