@@ -9,6 +9,7 @@ import (
 	"vipd/cluster/core"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
+	"vipd/cluster/migrate"
 	"vipd/cluster/wiring"
 	"vipd/storage"
 )
@@ -46,14 +47,20 @@ func (n *Node) resumeMember() error {
 		return errors.New("this data directory belongs to a witness: restore `witness: true` in the node file, " +
 			"and to make this node a host, run `vipctl leave` before you remove that line")
 	}
+	if err := migrate.DataDir(n.options.Dir, n.options.Logger); err != nil {
+		return n.handleOpenError(id, err)
+	}
+	if id, _, err = n.options.Dir.Identity(); err != nil {
+		return err
+	}
 	if id.Superseded != "" {
 		n.options.Logger.Error("waiting", "error", (&core.SupersededError{By: id.Superseded}).Error())
-		n.inactive = &id
+		n.setInactive(id)
 		return nil
 	}
 	if n.options.Dir.InRecoveryMode() {
 		n.options.Logger.Warn("waiting", "error", n.inactiveError(id))
-		n.inactive = &id
+		n.setInactive(id)
 		return nil
 	}
 	if id.Recovers != "" {
@@ -63,6 +70,23 @@ func (n *Node) resumeMember() error {
 		id.Recovers = ""
 	}
 	m, err := wiring.Open(n.options, id, nil)
+	if err != nil {
+		return n.handleOpenError(id, err)
+	}
+	n.blocked.Store(nil)
+	n.launch(m)
+	return nil
+}
+
+// setInactive records that the node runs no member until an operator acts. The caller holds mu.
+func (n *Node) setInactive(id storage.Identity) {
+	n.blocked.Store(nil)
+	n.inactive = &id
+}
+
+// handleOpenError returns the error that kept a member from starting, unless the node can rejoin or wait instead. The caller
+// holds mu.
+func (n *Node) handleOpenError(id storage.Identity, err error) error {
 	if errors.Is(err, storage.ErrDamaged) && hasOtherMembers(id) {
 		n.options.Logger.Error("this node's data is damaged; rejoining the cluster with a new data directory",
 			"error", err)
@@ -72,11 +96,7 @@ func (n *Node) resumeMember() error {
 	if n.noteFullDisk(err) {
 		return nil
 	}
-	if err != nil {
-		return err
-	}
-	n.launch(m)
-	return nil
+	return err
 }
 
 // inactiveError explains why a node with this identity runs no member.

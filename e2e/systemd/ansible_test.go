@@ -17,6 +17,7 @@ func TestLongAnsibleGuide(t *testing.T) {
 	s.each((*host).boot)
 	s.prepareForAnsible()
 	s.part("guide", s.page("docs/guides/ansible.md").follow)
+	s.part("prune", s.pruneWithAnsible)
 	s.part("restart", s.restartWithAnsible)
 	s.part("quorum", s.refuseRestartWithoutQuorum)
 	s.part("limit", s.joinWithAnsible)
@@ -32,6 +33,25 @@ func (s *scenario) prepareForAnsible() {
 		h.run(interactiveShell + "nft flush ruleset; apt install -y python3-apt")
 		h.input("mkdir -p ~/.ssh && cat >~/.ssh/authorized_keys", publicKey)
 	})
+}
+
+// A playbook with another address shows the difference, and is applied only with vipd_prune.
+func (s *scenario) pruneWithAnsible() {
+	member := s.hosts[0]
+	control := s.hosts[2]
+	const other = `-e '{vipd_specification: {groups: [{name: web, interface: eth0, addresses: [192.168.1.101/24],
+		notify: {any: {path: /etc/vipd/scripts/notify, args: [hunter2]}}}]}}' `
+	s.each(func(h *host) { h.run("install -D /bin/true /etc/vipd/scripts/notify") })
+	report := control.run(playbook + other + "--check --diff")
+	if !strings.Contains(report, "- 192.168.1.100/24") || strings.Contains(report, "hunter2") {
+		s.Errorf("--check --diff must show the removal, but no password:\n%s", report)
+	}
+	if report := control.run(playbook + other + "2>&1 || true"); !strings.Contains(report, "vipd_prune=true") {
+		s.Errorf("the Ansible role has not refused the removal:\n%s", report)
+	}
+	member.run("vipctl get | grep 192.168.1.100/24")
+	control.run(playbook + other + "-e vipd_prune=true")
+	member.run("vipctl get | grep 192.168.1.101/24 && vipctl rollback --prune")
 }
 
 // A key of the node file that needs a restart takes effect on all nodes, and the VIP stays where it is.
