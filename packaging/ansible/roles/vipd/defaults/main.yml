@@ -5,4 +5,5 @@ vipd_witness: false
 vipd_node_file: {}
 vipd_profile: lan
 vipd_specification: {}
+vipd_prune: false
 vipd_force: false

@@ -27,6 +27,10 @@ argument_specs:
         description: The cluster's groups and checks, as for `vipctl apply`. If it is empty, the role leaves them alone.
         type: dict
         default: {}
+      vipd_prune:
+        description: Apply vipd_specification even if that removes an address that the cluster serves.
+        type: bool
+        default: false
       vipd_force:
         description: Restart a daemon even if a group would be down without it, for example because the quorum needs it.
         type: bool

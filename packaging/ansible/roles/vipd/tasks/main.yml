@@ -16,20 +16,28 @@
 # The specification may contain passwords, and Ansible would write them to the host's syslog.
 - name: Apply the specification
   ansible.builtin.command:
-    cmd: vipctl apply -f - -o json {{ '--dry-run' if ansible_check_mode else '' }}
+    cmd: >-
+      vipctl apply -f - --exit-code
+      {{ '--dry-run' if ansible_check_mode else '' }} {{ '--prune' if vipd_prune | bool else '' }}
     stdin: "{{ vipd_specification | to_nice_yaml }}"
   when: vipd_specification | length > 0
   run_once: true
   delegate_to: "{{ vipd_member }}"
   check_mode: false
   register: vipd_applied
-  changed_when: vipd_applied.rc == 0 and (vipd_applied.stdout | from_json).diff.changed
+  changed_when: vipd_applied.rc == 4
   failed_when: false
   no_log: true
 
-# no_log above would hide the error.
+# no_log above would hide the differences, in which vipctl shows no passwords.
+- name: Show the changes to the specification
+  ansible.builtin.debug:
+    msg: "{{ vipd_applied.stdout_lines }}"
+  when: ansible_diff_mode and vipd_applied.rc | default(0) == 4
+  run_once: true
+
 - name: Report why the specification was not applied
   ansible.builtin.fail:
-    msg: "{{ vipd_applied.stderr }}"
-  when: vipd_applied.rc | default(0) != 0
+    msg: "{{ vipd_applied.stderr | replace('--dry-run shows', '--check --diff shows') | replace('--prune', 'vipd_prune=true') }}"
+  when: vipd_applied.rc | default(0) not in [0, 4]
   run_once: true
