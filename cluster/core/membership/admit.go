@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"vipd/cluster/core/progress"
@@ -65,6 +66,9 @@ func (a *Admitter) admit(ctx context.Context, r AdmissionRequest) error {
 	if err := a.checkIdentity(r); err != nil {
 		return err
 	}
+	if err := a.endProcessOnSameHost(ctx, r.Node); err != nil {
+		return err
+	}
 	if err := a.removeReplaced(ctx, r); err != nil {
 		return err
 	}
@@ -89,6 +93,23 @@ func (a *Admitter) awaitOldProcess(ctx context.Context, node state.Node) {
 	defer cancel()
 	// After a timeout, the Join command fails with a more precise error.
 	_ = a.Proposer.WaitFor(ctx, func(s *state.State) bool { return !s.RunsElsewhere(node) })
+}
+
+// endProcessOnSameHost records the end of a member's silent process if the member returns with only its ports changed. That is a
+// restart like any other. The leader may be unable to declare the failure, because that can take this member's vote.
+func (a *Admitter) endProcessOnSameHost(ctx context.Context, node state.Node) error {
+	view := a.view()
+	old := view.Member(node.Name, node.DataDirID)
+	if old == nil || !view.RunsElsewhere(node) || hostOf(old.Address) != hostOf(node.Address) {
+		return nil
+	}
+	ended := &state.Ended{Processes: []state.Process{{Node: old.Name, Incarnation: old.Incarnation}}}
+	return a.Proposer.Commit(ctx, state.Command{Ended: ended})
+}
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address) // A node derives its address from a host and a port.
+	return host
 }
 
 // checkIdentity rejects an update from a non-member, and a request for the name of a member that is running elsewhere.

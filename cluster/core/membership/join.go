@@ -27,7 +27,7 @@ type JoinerOptions struct {
 	Peers    *mesh.Peers
 	Calls    *trust.CallClient
 	Keyring  *trust.Keyring
-	Admitter *Admitter // used directly while this node is the only member
+	Admitter *Admitter // used directly while this node is the only member, or the leader
 }
 
 // Joiner asks the cluster to record this node: first as a member, and later with new addresses or labels.
@@ -99,7 +99,8 @@ func (j *Joiner) RequestJoin(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if len(j.Peers.List()) == 0 && self != nil {
+	// The others would forward the request to the leader, and may know only its former address.
+	if self != nil && (len(j.Peers.List()) == 0 || j.Raft.Leads()) {
 		_, err := j.Admitter.Admit(ctx, r)
 		j.recordResponse(err)
 		return

@@ -21,6 +21,7 @@ type Host struct {
 	Name          string
 	world         *World
 	ip            netip.Addr
+	portOffset    int // is added to the default ports at the next start
 	disk          *disk
 	unit          loop.Mutex   // held while the daemon is being started or stopped
 	serviceDown   atomic.Bool  // makes ServiceCheck fail on this host

@@ -3,6 +3,7 @@ package world
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -56,8 +57,8 @@ func (h *Host) start() (*process, error) {
 			Name:         h.Name,
 			Version:      "world",
 			Listen:       h.ip,
-			GossipPort:   7956,
-			ClusterPort:  7957,
+			GossipPort:   7956 + h.portOffset,
+			ClusterPort:  7957 + h.portOffset,
 			Fence:        true,
 			Dir:          p.dir,
 			LogBytes:     h.world.setup.LogBytes,
@@ -84,7 +85,7 @@ func (h *Host) start() (*process, error) {
 		o.Witness = true
 		o.Fence = false
 		o.Kernel = platform.Unprivileged(o.Kernel)
-		o.Advertise = "witness.example:7956"
+		o.Advertise = fmt.Sprintf("witness.example:%d", o.GossipPort)
 	}
 	p.node = cluster.New(o)
 	ctx, end := context.WithCancel(context.Background())
