@@ -59,9 +59,12 @@ func (h handler) apply(ctx context.Context, r api.ApplyRequest, prefix string, p
 		}, nil
 	}
 	result := api.ApplyResult{Diff: spec.Compare(current, next), DryRun: r.DryRun}
-	// While this host rejects the specification in the log, the diff is against the one that it has kept.
-	if !result.Diff.Changed && view.Rejected == nil {
-		return result, nil
+	if !result.Diff.Changed {
+		if view.Rejected == nil {
+			return result, nil
+		}
+		// Nothing changes on this host, which has kept this specification, but the one in the log is replaced.
+		result.Diff = spec.Compare(spec.From(view.Rejected.Specification), next)
 	}
 	if err := checkRevision(view, r.Revision); err != nil {
 		return result, err

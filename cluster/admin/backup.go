@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"vipd/cluster/api"
@@ -21,13 +22,17 @@ func (h handler) Backup(ctx context.Context, r api.BackupRequest, progress api.P
 	defer cancel()
 	err := h.Waiter.CatchUpAfterStart(ctx)
 	if err != nil && h.Replica.View().Cluster == "" {
-		return spec.Backup{}, err
+		return spec.Backup{}, fmt.Errorf("%s has had no quorum since its start, and knows only the specification; "+
+			"save that with `vipctl get`, or make the backup on another host", h.Self.Node)
 	}
 	if _, err := h.Local.Specification(); err != nil {
 		return spec.Backup{}, err
 	}
 	if err != nil || !h.Lease.HasLease() {
 		progress("this node has no quorum, so the backup may be out of date")
+	}
+	if h.Replica.View().Rejected != nil {
+		progress("this host has rejected the cluster's specification, so the backup has the last one that it accepted")
 	}
 	backup := spec.BackupOf(h.Replica.View(), r.Secrets)
 	backup.Made = time.Now().UTC().Truncate(time.Second)

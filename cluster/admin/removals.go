@@ -12,19 +12,21 @@ import (
 // checkRemovals refuses a change that removes served addresses, except those of the groups that it deletes by name. In a dry
 // run it adds a warning to result instead.
 func checkRemovals(view *state.State, next spec.Spec, deleted []string, result *api.ApplyResult) error {
-	kept := map[netip.Addr]bool{}
+	isKnown := map[netip.Addr]bool{} // kept, or listed as removed already
 	for _, g := range next.Groups {
 		for _, a := range g.Addresses {
-			kept[a.Unique()] = true
+			isKnown[a.Unique()] = true
 		}
 	}
 	var removed []state.Address
 	for _, g := range servedGroups(view) {
-		if !slices.Contains(deleted, g.Name) {
-			removed = append(removed, g.Addresses...)
+		for _, a := range g.Addresses {
+			if !isKnown[a.Unique()] && !slices.Contains(deleted, g.Name) {
+				isKnown[a.Unique()] = true
+				removed = append(removed, a)
+			}
 		}
 	}
-	removed = slices.DeleteFunc(removed, func(a state.Address) bool { return kept[a.Unique()] })
 	switch {
 	case len(removed) == 0:
 	case result.DryRun:
@@ -37,10 +39,11 @@ func checkRemovals(view *state.State, next spec.Spec, deleted []string, result *
 }
 
 // servedGroups returns the groups on which clients may depend. That includes one that is down at the moment, but not one that
-// has never had a holder. A host without an accepted specification cannot tell, and returns all groups in the log.
+// has never had a holder. Other hosts may serve the groups of a specification that this one has rejected.
 func servedGroups(view *state.State) []state.Group {
-	if view.Rejected != nil && view.SpecIndex == 0 {
-		return spec.From(view.Rejected.Specification).Groups
+	groups := slices.DeleteFunc(spec.Of(view).Groups, func(g state.Group) bool { return view.Assignments[g.Name].IsNew() })
+	if view.Rejected != nil {
+		groups = append(groups, spec.From(view.Rejected.Specification).Groups...)
 	}
-	return slices.DeleteFunc(spec.Of(view).Groups, func(g state.Group) bool { return view.Assignments[g.Name].IsNew() })
+	return groups
 }

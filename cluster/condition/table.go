@@ -146,9 +146,9 @@ var table = []Definition{
 		Code: SpecRejected, Severity: Critical,
 		Message: "{node} has rejected the cluster's specification",
 		Remedy: "A witness may be compromised: disconnect it and run `vipctl evict` for it; see SECURITY.md. The cause can " +
-			"also be a disk that was rolled back, or an upgrade from a release without signatures. On {node}, `vipctl get` " +
-			"prints the last good specification if there is one, and `vipctl get --rejected` the other. Review them, and " +
-			"pass the right one to `vipctl apply`.",
+			"also be a disk that was rolled back, or an upgrade from a release without signatures; then first start any " +
+			"host that is down. On {node}, `vipctl get` prints the last accepted specification if there is one, and " +
+			"`vipctl get --rejected` the other. Review them, and pass the right one to `vipctl apply`.",
 	},
 	{
 		Code: NoQuorum, Severity: Critical,

@@ -161,3 +161,19 @@ func TestSpecificationAfterAStartWithoutQuorum(t *testing.T) {
 		expectRefusal(witness, api.SpecRequest{}, "has not received")
 	})
 }
+
+// A host that has missed the last change before an upgrade keeps an older specification than the log has. Applying that one
+// removes what the other hosts would serve, so it must not pass as no change.
+func TestRejectedGroupsAreNotRemovedSilently(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		host := w.Host("a")
+		newer := groupsOf(Setup{Groups: 2})
+		w.compromise(w.Host("c")).commit(state.Command{SetGroups: &state.SetGroups{Groups: newer}})
+		w.Sleep(10 * time.Second)
+		kept := mustCall(host, api.SpecRequest{}).Groups
+		expectRefusal(host, api.ApplyRequest{Groups: kept}, "10.0.1.2/24")
+		if result := mustCall(host, api.ApplyRequest{Groups: kept, Prune: true}); !strings.Contains(result.Diff.Summary(), "g2") {
+			w.Fail("apply reports %q, want the removal of g2", result.Diff.Summary())
+		}
+	})
+}
