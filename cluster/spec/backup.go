@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -86,7 +87,8 @@ type Restoration struct {
 }
 
 // Restore returns the specification that the backup gives a cluster that now has current. A withheld password is taken from
-// that specification, or else from the first earlier one that has it. A group that still lacks one stays as it is in current.
+// that specification, or else from the first earlier one that has it. A group that still lacks one stays as it is in current,
+// except for the addresses that the backup gives to other groups.
 func (b Backup) Restore(current Spec, earlier ...Spec) Restoration {
 	saved := Spec{Groups: b.Groups, Checks: b.Checks}
 	full, missing := saved.WithSecretsOf(append([]Spec{current}, earlier...)...)
@@ -113,6 +115,7 @@ func (b Backup) Restore(current Spec, earlier ...Spec) Restoration {
 	})
 
 	kept := slices.DeleteFunc(slices.Clone(current.Groups), func(g state.Group) bool { return !skipped[g.Name] })
+	kept = withoutAddressesOf(r.Spec.Groups, kept)
 	r.Spec.Groups = append(r.Spec.Groups, kept...)
 	usedByKept := checksOf(kept)
 	for _, c := range current.Checks {
@@ -122,6 +125,23 @@ func (b Backup) Restore(current Spec, earlier ...Spec) Restoration {
 	}
 	r.Spec = r.Spec.Normal()
 	return r
+}
+
+// withoutAddressesOf takes the addresses of owners from groups, and omits a group that has no others.
+func withoutAddressesOf(owners, groups []state.Group) (left []state.Group) {
+	isTaken := map[netip.Addr]bool{}
+	for _, g := range owners {
+		for _, a := range g.Addresses {
+			isTaken[a.Unique()] = true
+		}
+	}
+	for _, g := range groups {
+		g.Addresses = slices.DeleteFunc(slices.Clone(g.Addresses), func(a state.Address) bool { return isTaken[a.Unique()] })
+		if len(g.Addresses) > 0 {
+			left = append(left, g)
+		}
+	}
+	return left
 }
 
 // checksOf returns the names of the checks that groups use.

@@ -233,3 +233,29 @@ func FuzzParseBackup(f *testing.F) {
 		}
 	})
 }
+
+// A group that cannot be restored must not keep an address that the backup gives to another one.
+func TestIncompleteGroupGivesUpAnAddress(t *testing.T) {
+	parse := func(text string) Spec {
+		s, err := Parse("test", []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	saved, withheld := parse(`groups:
+- {name: dns, interface: eth0, addresses: [10.0.0.53/24]}
+- {name: web, interface: eth0, addresses: [10.0.0.80/24], prepare: {path: /bin/up, args: [secret]}}
+`).WithoutSecrets()
+	backup := Backup{Groups: saved.Groups, Withheld: withheld}
+	for current, want := range map[string]string{"10.0.0.53/24, 10.0.0.80/24": "dns web", "10.0.0.53/24": "dns"} {
+		restored := backup.Restore(parse("groups: [{name: web, interface: eth0, addresses: [" + current + "]}]")).Spec
+		var names []string
+		for _, g := range restored.Groups {
+			names = append(names, g.Name)
+		}
+		if err := Validate(restored); err != nil || strings.Join(names, " ") != want {
+			t.Errorf("with web at %s: restored the groups %v with the error %v, want %s", current, names, err, want)
+		}
+	}
+}

@@ -177,7 +177,11 @@ func restoreText(b spec.Backup, r api.RestoreResult, p paint) string {
 	if r.LastGeneration != 0 {
 		text += fmt.Sprintf("~ generations continue above %d\n", r.LastGeneration)
 	}
-	text += applyText(r.ApplyResult, p)
+	applied := applyText(r.ApplyResult, p)
+	if r.Voting != nil || r.Profile != nil {
+		applied = strings.TrimPrefix(applied, noChanges+"\n")
+	}
+	text += applied
 	if r.Incomplete != nil {
 		if rest, err := spec.Marshal(*r.Incomplete); err == nil {
 			text += "\n# Not restored. Replace each " + spec.NotShown + ", and pass this to `vipctl group set -f -`.\n" + string(rest)

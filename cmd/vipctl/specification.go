@@ -136,9 +136,11 @@ func applyText(r api.ApplyResult, p paint) string {
 	return b.String()
 }
 
+const noChanges = "no changes"
+
 func applySummary(r api.ApplyResult) string {
 	if !r.Diff.Changed {
-		return "no changes"
+		return noChanges
 	}
 	count := map[spec.Action]int{}
 	for _, g := range r.Diff.Groups {
