@@ -247,6 +247,9 @@ func (u *upgrade) serveNoContent(n *harness.Node) {
 func (u *upgrade) restart(n *harness.Node, bin string, hold bool) {
 	u.Helper()
 	n.Install(bin)
+	if n != u.witness && bin == u.current { // A script may call the new vipctl while the old daemon is still running.
+		u.pipe(n, u.vipctl(n, "get"), "apply", "--prune", "-f", "-")
+	}
 	if hold {
 		u.vipctl(n, "restart-hold", "20s")
 	}

@@ -22,13 +22,22 @@ func pruneFlag(cmd *cobra.Command, prune *bool) {
 
 // callToChange is call for a request that changes the specification. If the daemon refuses to remove served addresses, it asks
 // on the terminal, and repeats the request with prune and revision set; both point into *r. file is the command's input.
+//
+// If prune is set from the start, that is the answer. The daemon still gets it only after a refusal, because the daemon that
+// keeps running during an upgrade may not know the field.
 func callToChange[R api.Request[Out], Out any](
 	ctx context.Context, c *ctl, r *R, prune *bool, revision **uint64, file string,
 ) (Out, error) {
+	isConfirmed := *prune
+	*prune = false
 	out, err := call(ctx, c, *r)
 	removal, isRemoval := errors.AsType[*api.RemovalError](err)
 	if !isRemoval {
 		return out, err
+	}
+	if isConfirmed {
+		*prune = true
+		return call(ctx, c, *r)
 	}
 	fmt.Fprint(c.stderr, removal.Diff)
 	answers := c.stdin
