@@ -12,6 +12,7 @@ import (
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/serving"
 	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
@@ -184,6 +185,14 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 		t = serving.Takeover{}
 	}
 	active.At = wallClock(ended.endedAt, cluster.Now)
+	returnedAt := r.opts.Outages.opts.LastLoss().Until
+	wasAway := ended.after.holder != "" && ended.after.until.Before(returnedAt)
+	if from := handedOverBy(view, ended.group); wasAway && t.Gap > 0 && from != "" {
+		// This node has got the group before a snapshot could show that the other one had been serving it.
+		t.Gap = min(t.Gap, t.At.Sub(returnedAt))
+		ended.after = period{holder: from, until: t.At.Add(-t.Gap), isOrderly: true}
+		t.After = lease.QuorumLoss{}
+	}
 	if ended.after.holder == r.opts.Node {
 		t.Gap = 0 // Nobody handed the group over, so the outage began before this node waited for it.
 	}
@@ -206,6 +215,23 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 		active.Why = state.Reason{Cause: state.NodeFailed, Node: r.opts.Node}
 	}
 	return active
+}
+
+// handedOverBy returns the node that has served a group until its latest move, if that move is planned and still open.
+func handedOverBy(view *state.State, group string) string {
+	var move *state.Event
+	for _, e := range slices.Backward(view.History) {
+		switch {
+		case e.Group != group || (e.Kind != state.EventHolder && e.Kind != state.EventActive):
+		case move == nil && e.Why.Cause.IsPlanned() && !e.Fault && e.ServedSince().IsZero():
+			move = e
+		case move != nil && e.Node == move.From && !e.ServedSince().IsZero():
+			return move.From
+		default:
+			return ""
+		}
+	}
+	return ""
 }
 
 // downtime returns an upper bound on the length of an outage, or zero if none is known. t is the takeover that ended

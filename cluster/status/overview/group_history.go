@@ -101,6 +101,9 @@ func (r *replay) apply(e *state.Event) {
 			r.unassigned = e
 		}
 	}
+	if e.Kind == state.EventActive && r.unassigned != nil && e.At.After(r.unassigned.At) {
+		r.current = Tenure{Node: e.Node, From: e.At} // The failed holder has resumed before the log has named it again.
+	}
 	// An event of an earlier holder can be recorded after the next move.
 	if !e.ServedSince().IsZero() && e.Node == r.current.Node {
 		r.endOutage(e)
