@@ -11,6 +11,10 @@ import (
 // is left, so the fallback has to start earlier to avoid an interruption.
 func fallbackLead(lease time.Duration) time.Duration { return lease / 4 }
 
+// grantWait returns how long the fallback goes on after a lease has returned without grants. To avoid an interruption, it has to
+// outlast the startup wait of a voter that has just returned, which is a little longer than a lease.
+func grantWait(lease time.Duration) time.Duration { return lease + lease/4 }
+
 // stallThreshold returns the longest time between two steps that still counts as continuous operation.
 func stallThreshold(lease time.Duration) time.Duration { return max(time.Second, lease) }
 
@@ -75,8 +79,7 @@ func (m *fallbackMachine) step(now promise.Instant, in fallbackInput) (endReason
 		if !hasLease {
 			m.leaselessAt = now
 		}
-		// Grants follow the first renewal. Waiting for them, for at most one lease, avoids an interruption.
-		if hasLease && (in.allGranted || now.Sub(m.leaselessAt) >= in.lease) {
+		if hasLease && (in.allGranted || now.Sub(m.leaselessAt) >= grantWait(in.lease)) {
 			m.state = leased
 			return "lease acquired"
 		}

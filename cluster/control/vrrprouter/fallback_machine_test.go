@@ -143,12 +143,13 @@ func TestFallbackEnds(t *testing.T) {
 	}
 }
 
-// The voters may have chosen another node, so the wait for grants is limited.
-func TestFallbackWaitsOneLeaseForGrants(t *testing.T) {
+// The wait for grants outlasts a voter's startup wait. It is limited, because the voters may have chosen another node.
+func TestFallbackWaitsForGrants(t *testing.T) {
 	n := nodeWith(t, 1, false)
 	n.advance(time.Minute)
 	n.in.leaseLeft = testLease
-	n.advance(testLease - 1)
+	n.advance(testLease)
+	n.advance(testLease/4 - 1)
 	n.expect(active)
 	n.advance(1)
 	n.expect(leased)
