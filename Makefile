@@ -110,7 +110,7 @@ SIMULATE := cd $(WORLD) && "$(CURDIR)/.cache/world.test" -world.exact -test.time
 simulator: overlay
 	$(TEST) $(OVERLAY) -c -o .cache/world.test ./$(WORLD)
 
-SEARCH := ^Test(RandomFaults|InterruptedCommands|AdversaryWithRandomFaults|PredictionsComeTrue|StatusMatchesReality)$$
+SEARCH := ^Test(RandomFaults|InterruptedCommands|AdversaryWithRandomFaults|PredictionsComeTrue|StatusMatchesReality|PairsOfEvents|ChaosThenFreeze)$$
 
 # The simulator uses one thread, so its two halves run in parallel.
 test-world: test-scenarios test-schedules

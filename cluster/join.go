@@ -18,7 +18,6 @@ import (
 	"vipd/cluster/platform"
 	"vipd/cluster/wiring"
 	"vipd/storage"
-	"vipd/vrrp"
 )
 
 // regroupTimeout is how long a member that has found its cluster again waits for a quorum. The other members may need
@@ -61,7 +60,7 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 		}
 	}
 
-	if err := checkNoOtherVRRP(r.Force); err != nil {
+	if err := n.checkNoOtherVRRP(r.Force); err != nil {
 		return api.MemberResult{}, err
 	}
 	if m == nil {
@@ -202,8 +201,8 @@ func (n *Node) redeem(ctx context.Context, token trust.Token, progress api.Progr
 }
 
 // checkNoOtherVRRP fails if a program such as keepalived is running, unless force is set.
-func checkNoOtherVRRP(force bool) error {
-	running, err := vrrp.OtherProgram()
+func (n *Node) checkNoOtherVRRP(force bool) error {
+	running, err := n.options.Kernel.RunsOtherVRRP()
 	if err != nil || !running || force {
 		return err
 	}

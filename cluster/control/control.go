@@ -47,6 +47,8 @@ type Kernel interface {
 	probe.SegmentKernel
 	probe.VIPKernel
 	tickle.Sockets
+	vrrprouter.Kernel
+	Connect(ctx context.Context, address string) (net.Conn, error)
 	Probe(
 		ctx context.Context, name string, ips []netip.Addr, members []net.HardwareAddr,
 	) (map[netip.Addr]net.HardwareAddr, error)
@@ -156,6 +158,7 @@ func (c *Control) addHealth() {
 		Scripts:        c.core.Scripts,
 		Host:           c.core.Host,
 		Bonds:          o.Links,
+		Connect:        o.Kernel.Connect,
 		HolderOf:       func(group string) string { return c.Health.Cluster().HolderOf(group) },
 		HoldersChanged: &c.Health.Changed,
 		Metrics:        o.Metrics,

@@ -41,6 +41,7 @@ func (c *Control) addRouters() {
 	c.Routers = vrrprouter.NewManager(vrrprouter.Options{
 		Node:          c.core.Self.Node,
 		Clock:         o.Clock,
+		Kernel:        o.Kernel,
 		Log:           o.Log,
 		Replica:       c.core.Raft,
 		Health:        c.Health,

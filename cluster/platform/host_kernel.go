@@ -129,6 +129,24 @@ func (hostKernel) Tickle(ctx context.Context, interfaceName string, list connect
 // Neighbors implements Kernel.
 func (hostKernel) Neighbors(name string) ([]netip.Addr, error) { return neighbors(name) }
 
+func (hostKernel) Connect(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
+func (hostKernel) OpenVRRPSocket(cfg vrrp.ConnConfig) (VRRPSocket, error) {
+	conn, err := vrrp.Listen(cfg)
+	if err != nil {
+		return nil, err // A nil *vrrp.Conn would not be a nil VRRPSocket.
+	}
+	return conn, nil
+}
+
+func (hostKernel) VRRPSource(name string, ipv6 bool, except []netip.Addr) (netip.Addr, error) {
+	return vrrp.SourceAddress(name, ipv6, except)
+}
+
+func (hostKernel) RunsOtherVRRP() (bool, error) { return vrrp.OtherProgram() }
+
 func (hostKernel) RemoveVirtualMACs() ([]string, error) { return vrrp.RemoveVMACs() }
 
 func (hostKernel) PathTo(destination netip.Addr) ([]netip.Addr, error) {

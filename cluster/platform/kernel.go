@@ -11,6 +11,7 @@ import (
 	"vipd/vip/connections"
 	"vipd/vip/fence"
 	"vipd/vip/iproute"
+	"vipd/vrrp"
 )
 
 // Kernel is what a node reads and changes on its host. The caller closes what it opens.
@@ -61,6 +62,14 @@ type Kernel interface {
 	AbortConnections(ctx context.Context, addresses []netip.Addr, isGone func(netip.Addr) bool) (int, error)
 	// Tickle makes the peers of another host's connections reset them, like [connections.Tickle].
 	Tickle(ctx context.Context, interfaceName string, list connections.List) error
+	// Connect opens a TCP connection to host:port for a health check.
+	Connect(ctx context.Context, address string) (net.Conn, error)
+	// OpenVRRPSocket opens the socket of a virtual router, like [vrrp.Listen].
+	OpenVRRPSocket(vrrp.ConnConfig) (VRRPSocket, error)
+	// VRRPSource returns the address from which an interface sends adverts, like [vrrp.SourceAddress].
+	VRRPSource(name string, ipv6 bool, except []netip.Addr) (netip.Addr, error)
+	// RunsOtherVRRP reports whether another program on the host speaks VRRP, like [vrrp.OtherProgram].
+	RunsOtherVRRP() (bool, error)
 	// RemoveVirtualMACs removes the VRRP interfaces that a previous process left, and returns their names.
 	RemoveVirtualMACs() ([]string, error)
 }
@@ -117,5 +126,13 @@ type HelloSocket interface {
 	Send(message []byte) error
 	// Receive returns the messages that have arrived since the last call. It does not wait.
 	Receive() [][]byte
+	Close() error
+}
+
+// VRRPSocket sends and receives the adverts of a virtual router, like [vrrp.Conn].
+type VRRPSocket interface {
+	Send(vrrp.Advert) error
+	Receive() (vrrp.Packet, error)
+	IsLost() bool
 	Close() error
 }

@@ -7,6 +7,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
+	"vipd/cluster/platform"
 	"vipd/cluster/script"
 	"vipd/vip"
 )
@@ -27,6 +28,7 @@ func (f fakeLinks) Status(string) (bond.Status, error) { return f.status, nil }
 // hostMonitor returns a monitor of node a that may run no scripts.
 func hostMonitor(view *state.State, host fakeHost, bonds fakeLinks) *Monitor {
 	return NewMonitor(Options{
+		Connect:        connect,
 		HoldersChanged: new(loop.Topic),
 		Node:           "a",
 		Log:            clustertest.Quiet(),
@@ -55,3 +57,5 @@ func notifications(m *Monitor) <-chan struct{} {
 	m.opts.OnChange = func() { loop.Wake(changed) }
 	return changed
 }
+
+var connect = platform.HostKernel(clustertest.Quiet()).Connect

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 
@@ -15,7 +16,7 @@ import (
 
 // httpRunner requests a URL and checks the status code. Each run opens a new connection, because a reused one would not
 // show whether the service still accepts connections.
-func httpRunner(h state.HTTPCheck) runFunc {
+func httpRunner(connect ConnectFunc, h state.HTTPCheck) runFunc {
 	config := &tls.Config{InsecureSkipVerify: h.Insecure}
 	if h.Certificate != "" {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
@@ -24,7 +25,11 @@ func httpRunner(h state.HTTPCheck) runFunc {
 			return &certificate, err
 		}
 	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}}
+	client := &http.Client{Transport: &http.Transport{
+		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return connect(ctx, address) },
+		DisableKeepAlives: true,
+		TLSClientConfig:   config,
+	}}
 	if !h.Follow {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}

@@ -16,9 +16,9 @@ func (m *Monitor) runFuncOf(c state.Check) runFunc {
 	case c.Script != nil:
 		return scriptRunner(m.opts.Scripts, *c.Script)
 	case c.TCP != "":
-		return tcpRunner(c.TCP)
+		return tcpRunner(m.opts.Connect, c.TCP)
 	case c.HTTP != nil:
-		return httpRunner(*c.HTTP)
+		return httpRunner(m.opts.Connect, *c.HTTP)
 	case c.DNS != nil:
 		return dnsRunner(*c.DNS)
 	case c.Process != nil:

@@ -90,7 +90,7 @@ func TestHTTPClosesItsConnectionToAHungService(t *testing.T) {
 	defer listener.Close()
 	ctx, giveUp := context.WithCancel(t.Context())
 	defer giveUp()
-	run := httpRunner(state.HTTPCheck{URL: "https://" + listener.Addr().String(), Status: 200})
+	run := httpRunner(connect, state.HTTPCheck{URL: "https://" + listener.Addr().String(), Status: 200})
 	result := make(chan outcome, 1)
 	go func() { result <- run(ctx) }()
 

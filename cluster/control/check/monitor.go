@@ -30,6 +30,7 @@ type Options struct {
 	Scripts script.Executor
 	Host    Host
 	Bonds   Bonds
+	Connect ConnectFunc
 	// HolderOf returns the node that serves a group now, or "". It is called only for groups with a service check.
 	HolderOf func(group string) string
 	// HoldersChanged is notified when a result of HolderOf may have changed.

@@ -5,11 +5,13 @@ import (
 	"net"
 )
 
+// ConnectFunc opens a TCP connection to host:port.
+type ConnectFunc func(ctx context.Context, address string) (net.Conn, error)
+
 // tcpRunner checks that address accepts a TCP connection.
-func tcpRunner(address string) runFunc {
+func tcpRunner(connect ConnectFunc, address string) runFunc {
 	return func(ctx context.Context) outcome {
-		var d net.Dialer
-		conn, err := d.DialContext(ctx, "tcp", address)
+		conn, err := connect(ctx, address)
 		if err != nil {
 			return failed(err)
 		}

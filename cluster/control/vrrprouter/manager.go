@@ -44,10 +44,18 @@ type Lease interface {
 	SinceLastRenewal(node string) time.Duration
 }
 
+// Kernel is the part of [platform.Kernel] that virtual routers use.
+type Kernel interface {
+	OpenVRRPSocket(vrrp.ConnConfig) (platform.VRRPSocket, error)
+	VRRPSource(name string, ipv6 bool, except []netip.Addr) (netip.Addr, error)
+	RunsOtherVRRP() (bool, error)
+}
+
 // Options configure a [Manager].
 type Options struct {
 	Node         string // the name of this node
 	Clock        platform.Clock
+	Kernel       Kernel
 	Log          *slog.Logger
 	Replica      consensus.Replica
 	Health       *health.Store
@@ -72,7 +80,7 @@ type Manager struct {
 	readLimit   *rate.Limiter  // shared by the readers, which take turns during a flood
 	mismatchLog rate.Sometimes // anyone can send adverts, so warnings about them are rate limited
 
-	mu           sync.Mutex
+	mu           loop.Mutex
 	routers      map[string]*router         // running routers, by group
 	stopped      []*router                  // stopped routers whose socket is still open
 	vmacs        map[string]vrrp.VirtualMAC // the virtual MAC interfaces that exist, by name
@@ -226,8 +234,8 @@ func (m *Manager) tick() time.Time {
 }
 
 // listen opens a socket for a router, and delivers its packets until the socket is closed.
-func (m *Manager) listen(r *router, cfg vrrp.ConnConfig) (*vrrp.Conn, error) {
-	conn, err := vrrp.Listen(cfg)
+func (m *Manager) listen(r *router, cfg vrrp.ConnConfig) (platform.VRRPSocket, error) {
+	conn, err := m.opts.Kernel.OpenVRRPSocket(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -254,7 +262,7 @@ func (m *Manager) listen(r *router, cfg vrrp.ConnConfig) (*vrrp.Conn, error) {
 }
 
 // deliver passes a packet that arrived on conn to a router. It reports whether the packet caused any action.
-func (m *Manager) deliver(r *router, conn *vrrp.Conn, p vrrp.Packet) (acted bool) {
+func (m *Manager) deliver(r *router, conn platform.VRRPSocket, p vrrp.Packet) (acted bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	stopped := m.routers[r.group] != r

@@ -38,6 +38,7 @@ func newScene(t *testing.T, view *state.State) *scene {
 	s.Manager = NewManager(Options{
 		Node:          "a",
 		Clock:         s,
+		Kernel:        platform.HostKernel(clustertest.Quiet()),
 		Log:           clustertest.Quiet(),
 		Replica:       replica,
 		Health:        reports,

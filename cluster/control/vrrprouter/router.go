@@ -9,6 +9,7 @@ import (
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/state"
+	"vipd/cluster/platform"
 	"vipd/vrrp"
 )
 
@@ -18,14 +19,14 @@ type router struct {
 	generation   uint64 // of the group's assignment
 	machine      *vrrp.Machine
 	network      network
-	conn         *vrrp.Conn // on the group's interface
-	fallsBack    bool       // the group has `on_quorum_loss: vrrp`
-	withoutLease bool       // the router runs in the quorum-loss fallback
+	conn         platform.VRRPSocket // on the group's interface
+	fallsBack    bool                // the group has `on_quorum_loss: vrrp`
+	withoutLease bool                // the router runs in the quorum-loss fallback
 
 	vmac     *vrrp.VirtualMAC // nil if the group does not use a virtual MAC address
 	vmacUp   bool
-	vmacConn *vrrp.Conn // on the virtual MAC interface; nil with unicast
-	vmacErr  error      // why the virtual MAC interface could not be created
+	vmacConn platform.VRRPSocket // on the virtual MAC interface; nil with unicast
+	vmacErr  error               // why the virtual MAC interface could not be created
 
 	stateSince        time.Time
 	serveAt           time.Time // when a new MASTER may serve its addresses; zero means now
@@ -95,7 +96,7 @@ func (r *router) isServing() bool {
 }
 
 // advertConn returns the socket that sends adverts and receives multicast adverts.
-func (r *router) advertConn() *vrrp.Conn {
+func (r *router) advertConn() platform.VRRPSocket {
 	if r.vmacConn != nil {
 		return r.vmacConn
 	}

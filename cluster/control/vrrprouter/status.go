@@ -10,7 +10,6 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/state"
-	"vipd/vrrp"
 )
 
 const (
@@ -51,7 +50,7 @@ func (m *Manager) Status() Status {
 	s := Status{Routers: m.routerStatus(), Sources: m.ownAddresses(view), Conditions: m.mismatches()}
 	if len(s.Sources) > 0 {
 		var err error
-		s.OtherProgram, err = vrrp.OtherProgram()
+		s.OtherProgram, err = m.opts.Kernel.RunsOtherVRRP()
 		if err != nil {
 			m.opts.Log.Debug("cannot look for other VRRP daemons", "error", err)
 		}

@@ -217,7 +217,7 @@ func (m *Manager) source(view *state.State, on network) (netip.Addr, error) {
 		return source, nil
 	}
 	virtualIPs := slices.Collect(maps.Keys(view.Catalog().ByAddress))
-	source, err := vrrp.SourceAddress(on.link, on.ipv6, virtualIPs)
+	source, err := m.opts.Kernel.VRRPSource(on.link, on.ipv6, virtualIPs)
 	if err != nil {
 		return netip.Addr{}, err
 	}

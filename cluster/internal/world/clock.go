@@ -159,9 +159,6 @@ func (t *timer) Close() error {
 	}
 	t.closed = true
 	delete(h.timers, t)
-	if t.owner.stopRequested && !t.owner.runsLeaseLoop() {
-		h.recordStoppedVoter()
-	}
 	if t.running != nil {
 		t.running.Stop()
 	}

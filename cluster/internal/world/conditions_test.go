@@ -2,7 +2,6 @@ package world
 
 import (
 	"slices"
-	"time"
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
@@ -80,7 +79,7 @@ func (s *situation) groupVerdicts(status api.Status, truth groupTruth) map[condi
 	// A node knows the truth if the network lets it hear every running node.
 	knows := status.Quorum && len(s.severed) == 0
 	someNetworkFails := len(s.severed) > 0 || slices.ContainsFunc(s.hosts, func(h *Host) bool {
-		return h.unplugged+h.vipsFiltered > 0
+		return !h.ports[serviceNetwork].carriesVIPs()
 	})
 	isHeld := truth.holder != ""
 	return map[condition.Code]verdict{
@@ -106,20 +105,20 @@ func (s *situation) nodeVerdicts(observer, h *Host) map[condition.Code]verdict {
 	knowsHost := knows && !isDown && slices.Contains(s.fullNodes(), h)
 
 	standbys := len(slices.DeleteFunc(slices.Clone(s.fullNodes()), func(other *Host) bool {
-		return other == h || s.down[other] || other.unplugged > 0
+		return other == h || s.down[other] || other.isUnplugged()
 	}))
-	isUseful := h.unplugged+h.vipsFiltered == 0 && !h.serviceDown.Load()
+	isUseful := h.ports[serviceNetwork].carriesVIPs() && !h.serviceDown.Load()
 	isOnlyHolder := standbys == 0 && isUseful && slices.Contains(s.eachAddress(h.serves), true)
 	missesRenewals := someHost(func(sender *Host) bool {
 		return s.reachesQuorum(sender) && s.network.cuts[route{sender.ip, h.ip}] > 0
 	})
 	tcpFails := isSevered || someHost(func(other *Host) bool { return other.connectBlocked > 0 })
 	cannotConnect := someHost(func(other *Host) bool { return other != h && !s.down[other] && other.connectBlocked > 0 })
-	isHeard := s.network.cuts[route{h.ip, observer.ip}] == 0 && s.history.view.Votes(observer.Name)
+	isHeard := s.network.cuts[route{h.ip, observer.ip}] == 0 && s.log.view.Votes(observer.Name)
 	renewsInVain := !isDown && isHeard && !s.reachesQuorum(h)
 	// A host cannot tell the end of all its peers from the failure of its own port.
 	isAlone := !slices.ContainsFunc(s.fullNodes(), func(other *Host) bool { return other != h && !s.down[other] })
-	segmentFails := isSevered || isAlone || someHost(func(other *Host) bool { return other.unplugged > 0 })
+	segmentFails := isSevered || isAlone || someHost(func(other *Host) bool { return other.isUnplugged() })
 
 	return map[condition.Code]verdict{
 		condition.NodeFailed:           judged(knows && isDown && !s.stoppedCleanly[h], isDown || isSevered),
@@ -130,7 +129,7 @@ func (s *situation) nodeVerdicts(observer, h *Host) map[condition.Code]verdict {
 		condition.CheckFailing:         judged(knowsHost && h.serviceDown.Load(), h.serviceDown.Load()),
 		condition.UDPBlocked:           judged(h == observer && hasQuorum && missesRenewals, isSevered),
 		condition.TCPBlocked:           judged(knows && !isDown && cannotConnect, tcpFails),
-		condition.SegmentIsolated:      judged(knowsHost && h.unplugged > 0 && standbys > 1, segmentFails),
+		condition.SegmentIsolated:      judged(knowsHost && h.isUnplugged() && standbys > 1, segmentFails),
 		condition.DiskFailed:           judged(knows && !isDown && h.disk.broken != nil, h.disk.broken != nil),
 		condition.SinglePointOfFailure: judged(knowsHost && isOnlyHolder && followsLog, len(s.repairs) > 0 || s.hasFailedALink),
 	}
@@ -138,7 +137,14 @@ func (s *situation) nodeVerdicts(observer, h *Host) map[condition.Code]verdict {
 
 // reachesQuorum reports whether a host exchanges packets with a quorum of running voters. The caller holds the world's mu.
 func (s *situation) reachesQuorum(h *Host) bool {
-	return slices.ContainsFunc(s.history.quorums, func(quorum []*Host) bool {
-		return time.Since(s.apartAt(h, quorum)) > 2*checkInterval
-	})
+	voters := s.log.view.Voters.Names
+	reached := 0
+	for _, name := range voters {
+		voter := s.Host(name)
+		isCut := s.network.cuts[route{h.ip, voter.ip}]+s.network.cuts[route{voter.ip, h.ip}] > 0
+		if !s.down[h] && !s.down[voter] && !isCut {
+			reached++
+		}
+	}
+	return 2*reached > len(voters)
 }

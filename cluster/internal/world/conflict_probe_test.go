@@ -13,6 +13,7 @@ import (
 func (w *World) addGroup() []state.Group {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.vips = append(w.vips, addressOf(w.setup.Groups))
 	w.setup.Groups++
 	return groupsOf(w.setup)
 }
@@ -21,13 +22,14 @@ func (w *World) addGroup() []state.Group {
 // host may have taken the address meanwhile.
 func TestAddressInUseAfterOutage(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		g := groupsOf(w.setup)[0]
 		g.Probe = true
 		w.apply(w.Host("a"), g)
 		w.Sleep(10 * time.Second)
 		holder := w.Holder("g1")
 		holder.Kill()
-		w.awaitTakeover("g1", holder, failover)
+		w.awaitTakeover("g1", holder, failoverTime)
 
 		free := w.Occupy(0)
 		w.rebootAll()
@@ -101,7 +103,7 @@ func TestNoProbeAfterShortQuorumLoss(t *testing.T) {
 		w.Sleep(5 * time.Second)
 		holder := w.Holder("g1")
 		w.Isolate(holder)
-		w.awaitTakeover("g1", holder, failover)
+		w.awaitTakeover("g1", holder, failoverTime)
 	})
 }
 
@@ -116,7 +118,7 @@ func TestFailoverRightAfterFirstProbe(t *testing.T) {
 		holder := w.Holder("g2")
 		w.Sleep(2 * time.Millisecond)
 		holder.PowerOff()
-		w.awaitTakeover("g2", holder, failover)
+		w.awaitTakeover("g2", holder, failoverTime)
 	})
 }
 
@@ -146,7 +148,7 @@ func TestRestartedMemberRecognizesItsPeers(t *testing.T) {
 		w.Sleep(handoverTime)
 		cluster := restarted.Node().RunningMember().Control.Health.Cluster()
 		for _, peer := range w.Hosts(restarted) {
-			if cluster.HostOf(peer.mac()) != peer.Name {
+			if cluster.HostOf(peer.mac(serviceNetwork)) != peer.Name {
 				w.Fail("%s would take a probe from %s for a conflict", restarted.Name, peer.Name)
 			}
 		}

@@ -45,7 +45,7 @@ func TestWaitingClientIsResetAfterAFailover(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			connectedCluster(t, unchanged, func(w *World, holder *Host, c *Connection) {
 				fault(w, holder)
-				w.awaitTakeover("g1", holder, failover)
+				w.awaitTakeover("g1", holder, failoverTime)
 				w.Within(tickleDelay, "the client is reset", c.IsReset)
 			})
 		})
@@ -111,7 +111,7 @@ func TestOldHolderClosesItsSocketsWhenItReturns(t *testing.T) {
 			connectedCluster(t, unchanged, func(w *World, holder *Host, _ *Connection) {
 				recent := w.Connect(addressOf(0))
 				repair := fault(w, holder)
-				w.awaitTakeover("g1", holder, failover)
+				w.awaitTakeover("g1", holder, failoverTime)
 				w.Sleep(10 * time.Second)
 				repair()
 				w.Within(settleTimeout, "the unlisted client is reset, and its socket is closed", func() bool {
@@ -133,7 +133,7 @@ func TestClientsAreResetAfterTheLineHasChanged(t *testing.T) {
 				w.Sleep(10 * time.Second)
 			}
 			holder.PowerOff()
-			next := w.awaitTakeover("g1", holder, failover)
+			next := w.awaitTakeover("g1", holder, failoverTime)
 			w.Within(tickleDelay, "the client is reset", c.IsReset)
 			holder.Start()
 			w.Rejoined()

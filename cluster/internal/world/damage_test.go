@@ -81,7 +81,7 @@ func TestDamagedVoterFile(t *testing.T) {
 		w.Sleep(30 * time.Second)
 		holder := w.Holder("g1")
 		w.Isolate(holder) // the failover needs both other voters
-		w.awaitTakeover("g1", holder, failover)
+		w.awaitTakeover("g1", holder, failoverTime)
 	})
 }
 
@@ -127,7 +127,7 @@ func playCorruption(t *testing.T, files ...string) {
 					}
 					holder := w.Holder("g1")
 					w.Isolate(holder)
-					w.awaitTakeover("g1", holder, failover)
+					w.awaitTakeover("g1", holder, failoverTime)
 				})
 			})
 		}
@@ -176,6 +176,7 @@ func TestFullDiskDuringAutomaticRejoin(t *testing.T) {
 // daemon has been declared failed, and the leader has to do that although it no longer gets a lease.
 func TestAutomaticRejoinWhileTheLeaderIsRemoved(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
+		w.judgeOnlySafety()
 		leader := w.awaitLeader()
 		damaged := w.Hosts(leader)[0]
 		damageVoterFile(damaged)

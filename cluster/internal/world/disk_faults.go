@@ -15,11 +15,7 @@ func (h *Host) SlowDisk(latency time.Duration) {
 	h.world.note("a sync on %s takes up to %v", h.Name, latency)
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
-	if latency < h.disk.latency { // A slow sync may still be in progress.
-		h.faults.stalledAt = time.Now().Add(min(h.disk.latency, time.Second))
-	}
 	h.disk.latency = latency
-	h.world.sampleFaults()
 }
 
 // FullDisk makes all writes to a host's disk fail with ENOSPC, or succeed again.
@@ -31,7 +27,6 @@ func (h *Host) FullDisk(full bool) {
 	if full {
 		h.disk.broken = syscall.ENOSPC
 	}
-	h.world.sampleFaults()
 }
 
 // RefuseWrites makes the writes to one file of the data directory fail with ENOSPC, until the returned function is called.
@@ -86,48 +81,11 @@ func (h *Host) RollBack(to Snapshot) {
 	h.RestoreDataDir(to)
 }
 
-// isIndispensableAndRolledBack reports whether a host has lost data, and no quorum exists without it.
-func (w *World) isIndispensableAndRolledBack(h *Host) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	voters := w.history.view.Voters.Names
-	return h.lostData && len(voters) <= 2 && slices.Contains(voters, h.Name)
-}
-
-// newestLogIfNoElection returns the host on which to run `vipctl recover` if a rollback keeps the cluster from electing a
-// leader. That is the host with the newest log. The result is nil if an election is possible, or while a daemon is not running.
-//
-// A voter that was rolled back votes only for a candidate that has all the entries and the term that the voter has lost. So
-// no election is possible if only learners have them, or if the voter's old configuration names no other voter.
-func (w *World) newestLogIfNoElection(rolledBack *Host) *Host {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	newest := w.hosts[0]
-	if slices.Contains(w.fullNodes(), rolledBack) {
-		newest = rolledBack
-	}
-	for _, h := range w.hosts {
-		status := h.memberStatus()
-		hasAllEntries := !rolledBack.faults.longestLog.IsNewer(status.logEnd)
-		knowsTerm := status.logEnd.CurrentTerm >= rolledBack.faults.longestLog.CurrentTerm
-		mayBeElected := hasAllEntries && knowsTerm && w.history.view.Votes(h.Name) && !rolledBack.memberStatus().isOnlyVoter
-		if status.member == nil || mayBeElected {
-			return nil
-		}
-		isWitness := !slices.Contains(w.fullNodes(), h) // A host that recovers fetches the witness's log if that is newer.
-		if !isWitness && status.logEnd.IsNewer(newest.memberStatus().logEnd) {
-			newest = h
-		}
-	}
-	return newest
-}
-
 // RestoreDataDir replaces the data directory of a stopped daemon with a snapshot, and starts the daemon.
 func (h *Host) RestoreDataDir(to Snapshot) {
 	recordRollback := func() {
 		h.lostData = true
-		h.hasUnnoticedRollback = true
-		h.faults.rolledBackAt = time.Now()
+		h.rolledBackAt = time.Now()
 	}
 	h.world.fault(recordRollback, "the data directory of %s is restored from a snapshot", h.Name)
 	h.insert(h.disk.next())

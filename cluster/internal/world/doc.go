@@ -9,10 +9,16 @@
 //		})
 //	}
 //
-// Every scenario checks the first two guarantees of docs/design.md, whatever else it asserts. Split brain fails the test
-// at the instant it occurs (split_brain.go). So does downtime beyond one lease, unless a documented exception applies
-// (availability.go and exceptions.go). Random schedules also check that no acknowledged command is lost. A failure
-// prints the last events, the logs of all nodes, and the command that repeats the run.
+// Split brain fails every scenario at the instant it occurs (split_brain.go), and random schedules also check that no
+// acknowledged command is lost. A judge that sees only what clients see compares downtime with a table (judge.go). It has
+// three uses:
+//
+//   - Everyday events, alone and in pairs, hit the setups that people run (everyday_test.go). The judge checks the downtime,
+//     the status during the event, the recovery and the history. Open defects are listed in known_failures_test.go.
+//   - Under more faults, only safety counts. Then a quorum heals, and has to serve its groups (freeze_test.go).
+//   - In any other scenario, an outage may last as long as one failover, unless the scenario calls expect or judgeOnlySafety.
+//
+// A failure prints the last events, the logs of all nodes, and the command that repeats the run.
 //
 // The make targets build the tests with an overlay of the Go runtime, with which a seed determines the whole run; see
 // overlay/generate. Plain `go test` works too, but then goroutines run in another order each time.

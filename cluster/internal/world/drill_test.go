@@ -18,19 +18,8 @@ import (
 func drillAt(h *Host) (api.DrillResult, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+	h.world.disturb(h.world.Holder("g1"))
 	return api.Call(ctx, h.Node(), api.DrillRequest{Group: "g1"})
-}
-
-// eventsAt returns the history since a time, as a host knows it.
-func eventsAt(h *Host, since time.Time) (events []*state.Event) {
-	_, err := api.Call(context.Background(), h.Node(), api.EventsRequest{Since: since, Each: func(e *state.Event, _ bool) error {
-		events = append(events, e)
-		return nil
-	}})
-	if err != nil {
-		h.world.Fail("events: %v", err)
-	}
-	return events
 }
 
 // awaitHealthy waits until a host finds nothing wrong with the cluster.
@@ -63,15 +52,14 @@ func TestDrillOnHealthyCluster(t *testing.T) {
 func checkDrill(w *World, operator *Host) {
 	holder := w.Holder("g1")
 	began := time.Now()
-	stopListening := w.recordOutages("g1")
 	result, err := drillAt(operator)
-	outages := stopListening()
+	outages := w.outages("g1", began)
 	if err != nil || !result.Passed || len(outages) != 1 {
 		w.Fail("drill: %+v, %v; the client saw the outages %v", result, err, outages)
 	}
 
-	failover := result.Groups[0]
-	if now := w.Holder("g1"); now == holder || failover.Holder != now.Name || result.Plan.Groups[0].Successor != now.Name {
+	failoverTime := result.Groups[0]
+	if now := w.Holder("g1"); now == holder || failoverTime.Holder != now.Name || result.Plan.Groups[0].Successor != now.Name {
 		w.Fail("g1 went from %s to %s, but the result is %+v", holder.Name, now.Name, result)
 	}
 	seen := outages[0].to.Sub(outages[0].from)
@@ -80,8 +68,8 @@ func checkDrill(w *World, operator *Host) {
 		// A learner receives no renewals, so it counts from one renewal interval before the old holder's last report.
 		resolution += loop.Tick + state.LAN.Renew
 	}
-	if failover.Downtime < seen-2*time.Millisecond || failover.Downtime > seen+resolution {
-		w.Fail("the client saw %v of downtime, but the drill reports %v", seen, failover.Downtime)
+	if failoverTime.Downtime < seen-2*time.Millisecond || failoverTime.Downtime > seen+resolution {
+		w.Fail("the client saw %v of downtime, but the drill reports %v", seen, failoverTime.Downtime)
 	}
 
 	events := eventsAt(operator, began)
@@ -172,10 +160,10 @@ func TestDrillIsRefusedOnDegradedCluster(t *testing.T) {
 				preferHost(w, holder)
 				c.degrade(w, holder, w.Host("b"), w.Host("c"))
 				w.Sleep(5 * time.Second)
-				stopListening := w.recordOutages("g1")
+				began := time.Now()
 				_, err := drillAt(holder)
 				w.Sleep(2 * time.Second)
-				if outages := stopListening(); err == nil || !strings.Contains(err.Error(), c.want) || len(outages) > 0 {
+				if outages := w.outages("g1", began); err == nil || !strings.Contains(err.Error(), c.want) || len(outages) > 0 {
 					w.Fail("drill: %v, with the outages %v; want a refusal that says %q", err, outages, c.want)
 				}
 			})
@@ -186,13 +174,14 @@ func TestDrillIsRefusedOnDegradedCluster(t *testing.T) {
 // A switch port that drops the virtual IP cannot be detected while the host is a standby. Finding it is what a drill is for.
 func TestDrillFindsUnreachableStandby(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
+		w.judgeOnlySafety()
 		enableProbes(w)
 		holder := w.Holder("g1")
 		awaitHealthy(holder)
 		w.FilterVIPs(w.Hosts(holder, w.Host("c"))[0])
-		stopListening := w.recordOutages("g1")
+		began := time.Now()
 		result, err := drillAt(holder)
-		outages := stopListening()
+		outages := w.outages("g1", began)
 		if err != nil || result.Passed || result.Groups[0].Holder != holder.Name || len(result.Conditions) == 0 {
 			w.Fail("drill: %+v, %v", result, err)
 		}
@@ -213,6 +202,7 @@ func TestDrillResultOmitsTheMoveBack(t *testing.T) {
 	for name, operator := range map[string]string{"requested at the successor": "b", "requested at a third host": "c"} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+				w.judgeOnlySafety()
 				preferred, successor := w.Host("a"), w.Host("b")
 				w.Install("/start", func(ctx context.Context, h *Host) error {
 					if h == preferred {
@@ -256,6 +246,7 @@ func TestDrillEndsByItself(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, pairWithWitness, func(w *World) {
+				w.judgeOnlySafety()
 				holder := w.Holder("g1")
 				standby := w.Hosts(holder, w.Host("c"))[0]
 				w.Sleep(2 * time.Second)

@@ -49,7 +49,7 @@ func TestIsolatedHolder(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		holder := w.Holder("g1")
 		repair := w.Isolate(holder)
-		next := w.awaitTakeover("g1", holder, failover)
+		next := w.awaitTakeover("g1", holder, failoverTime)
 		w.Sleep(time.Second)
 		repair()
 		w.stays("g1", next, time.Second)
@@ -63,7 +63,7 @@ func TestHolderFails(t *testing.T) {
 		w.Move("g1", holder)
 		w.Sleep(time.Second)
 		repair := inject()
-		next := w.awaitTakeover("g1", holder, failover)
+		next := w.awaitTakeover("g1", holder, failoverTime)
 		w.stays("g1", next, time.Second)
 		repair()
 		w.stays("g1", next, 5*time.Second)
@@ -95,7 +95,7 @@ func returnJustAfterAFailover(w *World, delay time.Duration) {
 
 	repair := w.Isolate(leader)
 	leader.SetService(false)
-	next := w.awaitTakeover("g1", leader, failover)
+	next := w.awaitTakeover("g1", leader, failoverTime)
 	// The leader hears from the successor last.
 	repairPath := w.CutPath(leader, next)
 	repair()
@@ -127,7 +127,7 @@ func TestLeaderHandsOverToASuspectSuccessor(t *testing.T) {
 				w.Sleep(3 * state.LAN.Renew)
 				repair()
 				done := w.inBackground(func() { tt.handOver(leader) })
-				w.awaitHolder("g1", next, failover)
+				w.awaitHolder("g1", next, failoverTime)
 				w.stays("g1", next, 5*time.Second)
 				<-done
 			})
@@ -138,6 +138,7 @@ func TestLeaderHandsOverToASuspectSuccessor(t *testing.T) {
 // No successor takes over by itself during a pause, so the leader must not wait for one when the holder is removed.
 func TestLeaderSkipsASuspectSuccessorDuringPause(t *testing.T) {
 	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		leader, holder, _ := roles(w)
 		successor := w.Hosts(leader, holder)[0]
 		g := groupsOf(w.setup)[0]
@@ -150,8 +151,8 @@ func TestLeaderSkipsASuspectSuccessorDuringPause(t *testing.T) {
 		successor.Kill()
 		w.Sleep(3 * state.LAN.Renew)
 		done := w.inBackground(func() { try(leader, api.RemoveRequest{Node: holder.Name, Force: true}) })
-		w.Within(failover, "g1 leaves its holder", func() bool { return !holder.Holds("g1") })
-		w.HeldWithin(failover)
+		w.Within(failoverTime, "g1 leaves its holder", func() bool { return !holder.Holds("g1") })
+		w.HeldWithin(failoverTime)
 		<-done
 	})
 }
@@ -165,6 +166,7 @@ func TestOnlySuccessorHangsDuringPause(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+				w.judgeOnlySafety()
 				leader, holder, _ := roles(w)
 				successor := w.Hosts(leader, holder)[0]
 				g := groupsOf(w.setup)[0]
@@ -178,7 +180,7 @@ func TestOnlySuccessorHangsDuringPause(t *testing.T) {
 				done := w.inBackground(func() { request(leader, holder) })
 				w.Sleep(state.LAN.Renew / 2)
 				successor.Continue()
-				w.Within(failover, "the successor serves g1", func() bool { return successor.Holds("g1") })
+				w.Within(failoverTime, "the successor serves g1", func() bool { return successor.Holds("g1") })
 				<-done
 			})
 		})
@@ -196,7 +198,7 @@ func TestDrainOfFailedHolderDuringPause(t *testing.T) {
 			w.Fail("%s has taken over during the pause", successor.Name)
 		}
 		mustCall(leader, api.DrainRequest{Node: holder.Name, On: true})
-		w.HeldWithin(failover)
+		w.HeldWithin(failoverTime)
 	})
 }
 
@@ -237,10 +239,10 @@ func TestOneWayPartitions(t *testing.T) {
 			for _, to := range w.Hosts(from) {
 				repair := w.CutDirection([]*Host{from}, []*Host{to})
 				w.Sleep(time.Second)
-				w.HeldWithin(failover)
+				w.HeldWithin(failoverTime)
 				repair()
 				w.Sleep(2 * time.Second)
-				w.HeldWithin(failover)
+				w.HeldWithin(failoverTime)
 			}
 		}
 	})
@@ -268,10 +270,10 @@ func playPartitions(t *testing.T, hosts int) {
 			}
 			majority := w.Hosts(minority...)
 			repair := w.Partition(minority, majority)
-			w.Within(2*failover, "the majority serves all groups", func() bool { return servesAll(w, majority) })
+			w.Within(2*failoverTime, "the majority serves all groups", func() bool { return servesAll(w, majority) })
 			repair()
 			w.Sleep(3 * time.Second)
-			w.HeldWithin(failover)
+			w.HeldWithin(failoverTime)
 			for i, h := range w.Hosts() { // so that the next minority has something to lose
 				w.Move(fmt.Sprint("g", i+1), h)
 			}
@@ -296,7 +298,7 @@ func TestPartitionHealsDuringFailover(t *testing.T) {
 			w.Sleep(time.Second)
 			w.failFor(duration, (*World).Isolate, isolated)
 			try(others[0], api.MoveRequest{Group: "g2", Node: others[1].Name})
-			w.HeldWithin(failover)
+			w.HeldWithin(failoverTime)
 			w.Sleep(2 * time.Second)
 		}
 	})
@@ -379,7 +381,7 @@ func TestSlewedClock(t *testing.T) {
 		holder.SetClockRates(1, 0.9)
 		w.Sleep(time.Second)
 		w.Isolate(holder)
-		w.awaitTakeover("g1", holder, failover)
+		w.awaitTakeover("g1", holder, failoverTime)
 	})
 }
 
@@ -390,7 +392,7 @@ func TestPausedHolder(t *testing.T) {
 		w.BlockTCP(holder) // it must learn from the voters, not from the log
 		w.CutDirection([]*Host{leader}, []*Host{holder})
 		holder.Pause()
-		w.HeldWithin(failover)
+		w.HeldWithin(failoverTime)
 		w.Sleep(time.Second)
 		holder.Resume()
 		w.Within(state.LAN.Renew+10*time.Millisecond, "the resumed host stops serving", func() bool {
@@ -411,7 +413,7 @@ func TestLeaderDiesWhileAnotherVoterStarts(t *testing.T) {
 				crashAndRestart(voter)
 				w.Sleep(after)
 				leader.PowerOff()
-				w.HeldWithin(failover + 500*time.Millisecond)
+				w.HeldWithin(failoverTime + 500*time.Millisecond)
 			})
 		})
 	}
@@ -439,7 +441,7 @@ func TestLeaderDiesRightAfterMove(t *testing.T) {
 		w.inBackground(func() { try(leader, api.MoveRequest{Group: "g1", Node: leader.Name}) })
 		w.awaitTakeover("g1", holder, time.Second)
 		leader.PowerOff()
-		next := w.awaitTakeover("g1", leader, failover)
+		next := w.awaitTakeover("g1", leader, failoverTime)
 		w.stays("g1", next, 6*time.Second)
 	})
 }

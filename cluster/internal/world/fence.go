@@ -95,14 +95,12 @@ func (h *Host) ReloadFirewall(d time.Duration) {
 	w.note("%s reloads its firewall for %v", h.Name, d)
 	w.mu.Lock()
 	h.reloads++
-	w.sampleFaults()
 	w.mu.Unlock()
 	time.Sleep(d)
 
 	w.note("%s has flushed its firewall", h.Name)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.sampleFaults()
 	h.reloads--
 	h.recordFlush()
 	w.change(h, func() { h.fence = nil })

@@ -55,6 +55,7 @@ func TestStalledHandoverInterruptsNoGroup(t *testing.T) {
 // must stay up. If the holder added the address before restoring the fence, the new fence would cause a second outage.
 func TestQuorumReturnsDuringAFirewallReload(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
+		w.judgeOnlySafety()
 		holder, reloaded := stallHandover(w, 8*time.Second)
 		repairHolder := w.Isolate(holder)
 		repairOther := w.Isolate(w.Hosts(holder)[0])
@@ -89,6 +90,7 @@ func TestLastGroupMovesDuringAFirewallReload(t *testing.T) {
 func TestMoveWhileTheFenceIsBeingRestored(t *testing.T) {
 	for _, delay := range []time.Duration{300 * time.Millisecond, 2 * time.Second} {
 		Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
+			w.judgeOnlySafety()
 			leader, holder := giveBothGroupsToOneHost(w)
 			w.inBackground(func() {
 				holder.ReloadFirewall(0)
@@ -107,6 +109,7 @@ func TestMoveWhileTheFenceIsBeingRestored(t *testing.T) {
 // does not become the last choice for it.
 func TestShutFenceIsNotABlackhole(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		enableProbes(w)
 		holder := w.Holder("g1")
 		w.stays("g1", holder, health.VerdictTime)

@@ -16,7 +16,7 @@ func TestAddressAddedManually(t *testing.T) {
 		w.Move("g1", third)
 		w.awaitHolder("g1", third, time.Second)
 		third.Kill()
-		w.HeldWithin(failover)
+		w.HeldWithin(failoverTime)
 		third.Start()
 		w.Sleep(time.Second)
 		w.HeldWithin(time.Second)

@@ -48,7 +48,7 @@ func (w *World) form() {
 func (w *World) initCluster(first *Host) {
 	first.Start()
 	mustCall(first, api.InitRequest{})
-	mustCall(first, api.ApplyRequest{Groups: groupsOf(w.setup)})
+	mustCall(first, w.setup.specification())
 	w.Settle()
 }
 

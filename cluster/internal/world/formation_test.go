@@ -13,11 +13,7 @@ func playFromScratch(t *testing.T, s Setup, scenario func(*World)) {
 	t.Helper()
 	s.Seed += *seedFlag
 	replay := labelWithReplay(t.Name(), *seedFlag)
-	w := simulate(t, s, func(w *World) {
-		w.startAvailabilityCheck()
-		scenario(w)
-	})
-	w.report(t, replay)
+	simulate(t, s, scenario).report(t, replay)
 }
 
 // A group is served without interruption while hosts join, and no host logs a warning. The cluster survives the death
@@ -27,7 +23,7 @@ func TestNoDowntimeWhileHostsJoin(t *testing.T) {
 	for i := range 6 {
 		playFromScratch(t, Setup{Hosts: 3, Groups: 1, Seed: uint64(i)}, func(w *World) {
 			w.initCluster(w.Host("a"))
-			outages := w.recordOutages("g1")
+			w.startClients()
 			w.join(w.Host("a"), w.Host("b"))
 			w.join(w.Host("a"), w.Host("c"))
 			if strings.Contains(w.journal.String(), "level=WARN") {
@@ -36,7 +32,7 @@ func TestNoDowntimeWhileHostsJoin(t *testing.T) {
 			w.Sleep(time.Duration(i) * 50 * time.Millisecond)
 			w.Hosts(w.Holder("g1"))[0].Kill()
 			w.Sleep(time.Second)
-			if all := outages(); len(all) > 0 {
+			if all := w.outages("g1", time.Time{}); len(all) > 0 {
 				w.Fail("the group was down for %v", all[0].to.Sub(all[0].from))
 			}
 		})

@@ -39,8 +39,6 @@ type hookRun struct {
 	addresses []netip.Addr
 	kill      context.CancelFunc
 	leased    bool // the helper kills it when the lease ends
-	isRelease bool
-	beganAt   time.Time
 }
 
 func (h *helper) removeAddresses() {
@@ -101,29 +99,14 @@ func (h *helper) Exec(ctx context.Context, c script.Command) (string, error) {
 		return "", ctx.Err()
 	case err != nil && alive.Err() != nil:
 		return "", script.ErrLeaseEnded
-	case slices.Contains(c.Env, "VIPD_HOOK=prepare"):
-		h.recordPrepare(hook, err == nil)
 	}
 	return "", err
-}
-
-func (h *helper) recordPrepare(hook *hookRun, succeeded bool) {
-	host := h.daemon.host
-	host.world.mu.Lock()
-	defer host.world.mu.Unlock()
-	h.daemon.act(func() { // The backoff begins when the daemon learns of the result.
-		for _, ip := range hook.addresses {
-			host.world.recordPrepare(host, ip, succeeded)
-		}
-	})
 }
 
 // start records the start of a script, unless it needs a lease that has ended.
 func (h *helper) start(c script.Command, hook *hookRun) error {
 	host := h.daemon.host
 	hook.leased = c.Leased
-	hook.isRelease = c.Variable("VIPD_HOOK") == "release"
-	hook.beganAt = time.Now()
 	if c.Leased && h.scriptAlarm.at <= host.kernelTime.now() {
 		return script.ErrLeaseEnded
 	}

@@ -10,11 +10,26 @@ import (
 	"vipd/cluster/core/state"
 )
 
-// failover limits the downtime after a failure under the default profile: one lease and a small margin.
-const failover = 1050 * time.Millisecond
+// These limits are the judge's table for the default profile and a check that runs once a second.
+var (
+	failoverTime      = downtimes(terms{lease: state.LAN.Lease})[failover]
+	plannedDowntime   = downtimes(terms{})[plannedMove]
+	portFailoverTime  = keepalivedFailover
+	checkFailoverTime = 1500 * time.Millisecond
+)
 
-// plannedDowntime limits the downtime of a handover between two healthy hosts.
-const plannedDowntime = 20 * time.Millisecond
+const (
+	// placementTime is how long a leader that can commit may take to register a node or to put it in line.
+	placementTime = 2 * time.Second
+	// recoveryTime is how long that may take if a leader has to be elected first. It allows for split votes.
+	recoveryTime = 12 * time.Second
+	// handoverTime limits a planned move, together with the time until a scenario sees it in a node's status.
+	handoverTime = statusInterval + 30*time.Millisecond
+	// voterChangeTime limits the time from the leader's choice of new voters until the commit, including an election.
+	voterChangeTime = 15 * time.Second
+)
+
+var threeHosts = Setup{Hosts: 3, Groups: 1}
 
 // pairWithWitness has two hosts on the service network, and a witness that is not on it.
 var pairWithWitness = Setup{Hosts: 3, Groups: 1, Witness: true}
@@ -22,9 +37,8 @@ var pairWithWitness = Setup{Hosts: 3, Groups: 1, Witness: true}
 // farWitness runs a scenario with two hosts and a witness whose round-trip time is 100 ms.
 func farWitness(t *testing.T, scenario func(w *World, holder, other, witness *Host)) {
 	t.Helper()
-	Play(t, pairWithWitness, func(w *World) {
+	Play(t, Setup{Hosts: 3, Groups: 1, Witness: true, WitnessRoundTrip: 100 * time.Millisecond}, func(w *World) {
 		a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
-		w.delayBothWays([]*Host{witness}, []*Host{a, b}, 50*time.Millisecond)
 		w.Move("g1", a)
 		scenario(w, a, b, witness)
 	})
@@ -209,4 +223,30 @@ func (w *World) failFor(d time.Duration, fault func(*World, *Host) (repair func(
 func (w *World) delayBothWays(some, others []*Host, latency time.Duration) {
 	w.Delay(some, others, latency)
 	w.Delay(others, some, latency)
+}
+
+// combined returns a function that ends several faults.
+func combined(repairs ...func()) func() {
+	return func() {
+		for _, repair := range repairs {
+			repair()
+		}
+	}
+}
+
+// useProbes lets the hosts probe the service network for g1.
+func useProbes(w *World) {
+	g := groupsOf(w.setup)[0]
+	g.Probe = true
+	w.apply(w.awaitLeader(), g)
+	w.Sleep(time.Second)
+}
+
+// outages returns the periods since a time in which the client of a group's first address was not served.
+func (w *World) outages(group string, since time.Time) []outage {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.observe()
+	c := w.clients[slices.IndexFunc(w.clients, func(c *client) bool { return c.group == group })]
+	return slices.DeleteFunc(slices.Clone(c.outages), func(o outage) bool { return o.to.Before(since) })
 }

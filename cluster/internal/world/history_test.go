@@ -30,9 +30,9 @@ func (h *Host) history(group string, since time.Time) (overview.GroupHistory, st
 func TestHistoryMatchesReality(t *testing.T) {
 	need.Time(t)
 	// These are the resolutions of the history's sources, and so how much it may overstate the downtime.
-	const (
-		lease   = failover               // the holder may have failed at any time since its last renewal
-		unknown = -1                     // no process has seen the outage begin
+	var (
+		lease   = failoverTime           // the holder may have failed at any time since its last renewal
+		unknown = time.Duration(-1)      // no process has seen the outage begin
 		renewal = 200 * time.Millisecond // a successor knows when the holder last renewed
 	)
 	type event func(w *World, holder *Host, others []*Host)
@@ -79,11 +79,10 @@ func TestHistoryMatchesReality(t *testing.T) {
 				leader, holder, third := roles(w)
 				w.Sleep(5 * time.Second)
 				began := time.Now()
-				endRecording := w.recordOutages("g1")
 				tt.event(w, holder, []*Host{leader, third})
 				w.Rejoined()
 				w.Sleep(3 * time.Second)
-				observed := endRecording()
+				observed := w.outages("g1", began)
 				history, reason := leader.history("g1", began.Add(-time.Second))
 				if reason.Cause != tt.cause {
 					w.Fail("the history says %q, which is %s; want %s", reason, reason.Cause, tt.cause)
@@ -100,8 +99,8 @@ func TestHistoryMatchesReality(t *testing.T) {
 
 // compareOutages fails the scenario if the recorded outages are shorter than the observed ones, or longer by more than
 // tolerance.
-func (w *World) compareOutages(recorded []overview.Outage, observed []period, tolerance time.Duration) {
-	overlap := func(r overview.Outage, o period) bool { return o.from.Before(r.To) && o.to.After(r.From) }
+func (w *World) compareOutages(recorded []overview.Outage, observed []outage, tolerance time.Duration) {
+	overlap := func(r overview.Outage, o outage) bool { return o.from.Before(r.To) && o.to.After(r.From) }
 	for _, r := range recorded {
 		var actual time.Duration
 		for _, o := range observed {
@@ -109,7 +108,7 @@ func (w *World) compareOutages(recorded []overview.Outage, observed []period, to
 				actual += o.to.Sub(o.from)
 			}
 		}
-		if r.Duration() > actual+outagePollInterval+tolerance {
+		if r.Duration() > actual+observeInterval+tolerance {
 			w.Fail("the history records a downtime of %v, but a client observed only %v", r.Duration(), actual)
 		}
 	}
@@ -120,7 +119,7 @@ func (w *World) compareOutages(recorded []overview.Outage, observed []period, to
 				longest = max(longest, r.Duration())
 			}
 		}
-		if actual := o.to.Sub(o.from); longest < actual-2*outagePollInterval {
+		if actual := o.to.Sub(o.from); longest < actual-observeInterval {
 			w.Fail("a client observed a downtime of %v, but the history records only %v", actual, longest)
 		}
 	}
@@ -135,6 +134,7 @@ func TestHistoryIncludesUnreachableTime(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, pairWithWitness, func(w *World) {
+				w.expect(filteredPort)
 				enableProbes(w)
 				holder := w.Holder("g1")
 				began := time.Now()

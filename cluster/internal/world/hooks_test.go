@@ -30,6 +30,7 @@ type hooks struct {
 
 // addHooks gives g1 a prepare and a release script.
 func addHooks(w *World) *hooks {
+	w.judgeOnlySafety() // The judge knows only the times of the world's own scripts.
 	s := &hooks{w: w}
 	g := groupsOf(w.setup)[0]
 	g.Prepare = s.install("prepare")
@@ -124,7 +125,7 @@ func TestHooksInFailover(t *testing.T) {
 		w.Move("g1", holder)
 		scripts := addHooks(w)
 		repair := fail()
-		w.Within(failover, "prepare starts", func() bool { return len(scripts.log()) > 0 })
+		w.Within(failoverTime, "prepare starts", func() bool { return len(scripts.log()) > 0 })
 		w.HeldWithin(hookDuration + 10*time.Millisecond)
 		next := w.Holder("g1")
 		repair()
@@ -139,7 +140,7 @@ func TestLostLeaseKillsPrepare(t *testing.T) {
 		_, holder, _ := roles(w)
 		scripts := addHooks(w)
 		holder.Kill()
-		w.Within(failover, "prepare starts", func() bool { return len(scripts.log()) > 0 })
+		w.Within(failoverTime, "prepare starts", func() bool { return len(scripts.log()) > 0 })
 		second := w.Host(scripts.log()[0][:1])
 		w.Isolate(second)
 		w.Settle()
@@ -159,7 +160,7 @@ func TestHooksEndWithTheLease(t *testing.T) {
 			eachFailure(t, func(w *World, victim *Host, fail func() func()) {
 				startHook(w, victim, running)
 				repair := fail()
-				w.HeldWithin(failover + 2*hookDuration)
+				w.HeldWithin(failoverTime + 2*hookDuration)
 				repair()
 			})
 		})
@@ -176,14 +177,14 @@ func TestRefusedLeaseKillsHooks(t *testing.T) {
 				scripts := startHook(w, victim, running)
 				before := len(scripts.log())
 				victim.Pause()
-				w.Within(failover, "another host prepares", func() bool { return len(scripts.log()) > before })
+				w.Within(failoverTime, "another host prepares", func() bool { return len(scripts.log()) > before })
 				victim.Resume()
 				w.Within(state.LAN.Renew, "the resumed host runs no script", func() bool {
 					w.mu.Lock()
 					defer w.mu.Unlock()
 					return len(victim.hooks) == 0
 				})
-				w.HeldWithin(failover + 2*hookDuration)
+				w.HeldWithin(failoverTime + 2*hookDuration)
 			})
 		})
 	}
@@ -200,7 +201,7 @@ func TestFailedPrepareYieldsToNextNode(t *testing.T) {
 		scripts.broken = second
 		scripts.mu.Unlock()
 		holder.Kill()
-		w.Within(failover+hookDuration+time.Second, "the third node serves", func() bool { return third.Holds("g1") })
+		w.Within(failoverTime+hookDuration+time.Second, "the third node serves", func() bool { return third.Holds("g1") })
 		w.stays("g1", third, time.Minute)
 		scripts.expect(second.Name+" prepare starts", third.Name+" prepare starts", third.Name+" prepare succeeds")
 		if !warns(third, condition.PrepareFailed, "no database") {
@@ -213,6 +214,7 @@ func TestFailedPrepareYieldsToNextNode(t *testing.T) {
 func TestPrepareIsRetriedWhenTheBackoffEnds(t *testing.T) {
 	for phase := range 3 {
 		Play(t, pairWithWitness, func(w *World) {
+			w.judgeOnlySafety()
 			holder := w.Holder("g1")
 			var runs atomic.Int32
 			w.Install("/prepare", func(_ context.Context, h *Host) error {
@@ -237,6 +239,7 @@ func TestPrepareIsRetriedWhenTheBackoffEnds(t *testing.T) {
 // A preferred host that returns while another one is preparing waits for the end of that script.
 func TestPreparingHolderIsNotPreempted(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
+		w.judgeOnlySafety()
 		preferred, standby := w.Host("a"), w.Host("b")
 		const duration = 20 * time.Second
 		var killed atomic.Bool
@@ -266,6 +269,7 @@ func TestPreparingHolderIsNotPreempted(t *testing.T) {
 // The next line of an operator's script may rely on move and drain, so they wait for the hooks of all groups that they move.
 func TestCommandsWaitForHooks(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
+		w.judgeOnlySafety()
 		w.Install("/slow", func(ctx context.Context, _ *Host) error {
 			loop.Sleep(ctx, hookDuration)
 			return ctx.Err()
@@ -296,6 +300,7 @@ func TestCommandsWaitForHooks(t *testing.T) {
 func TestHangingReleaseAfterFailedCheck(t *testing.T) {
 	for _, weight := range []int{0, -20} {
 		Play(t, pairWithWitness, func(w *World) {
+			w.judgeOnlySafety()
 			w.Install("/release", func(ctx context.Context, _ *Host) error {
 				<-ctx.Done()
 				return ctx.Err()

@@ -18,17 +18,16 @@ import (
 // Host is a machine with its disk, kernel and daemon. Its methods return when their effect is complete. Virtual time
 // passes during a call only if the method's comment says so.
 type Host struct {
-	Name          string
-	world         *World
-	ip            netip.Addr
-	portOffset    int // is added to the default ports at the next start
-	disk          *disk
-	unit          loop.Mutex   // held while the daemon is being started or stopped
-	serviceDown   atomic.Bool  // makes ServiceCheck fail on this host
-	booting       atomic.Bool  // the services are still starting
-	requestedHold atomic.Int64 // the length of the latest restart-hold that was requested here
-	announced     atomic.Int64 // how many addresses the host has announced
-	gateway       netip.Addr   // what route lookups name as the next hop, if it is valid; guarded by the world's mu
+	Name        string
+	world       *World
+	ip          netip.Addr
+	portOffset  int // is added to the default ports at the next start
+	disk        *disk
+	unit        loop.Mutex   // held while the daemon is being started or stopped
+	serviceDown atomic.Bool  // makes ServiceCheck fail on this host
+	booting     atomic.Bool  // the services are still starting
+	announced   atomic.Int64 // how many addresses the host has announced
+	gateway     netip.Addr   // what route lookups name as the next hop, if it is valid; guarded by the world's mu
 
 	// The world's mu guards the following fields.
 	on            bool
@@ -50,18 +49,19 @@ type Host struct {
 	exposedUntil  map[netip.Addr]time.Time // until when the last flush of the firewall excuses split brain
 	process       *process                 // nil if no daemon is running
 	newest        *process                 // the process that was started last
-	faults        hostHistory
-	lostData      bool     // the disk has been rolled back or damaged, and the node has not rejoined yet
-	backup        Snapshot // an earlier state of the disk, for random schedules
+	ports         map[string]*port         // by network
+	diskHistory
 
-	hasUnnoticedRollback bool // the disk has been rolled back, and the node has not learned of that yet
+	isPrepared       bool // the script /prepare has started the service
+	failsNextRequest bool
+	isRestored       bool // the disk has been restored from a backup, so that the vote does not count for now
 
 	// These count the active faults of each kind; see network_faults.go.
-	tcpBlocked     int
-	connectBlocked int
-	udpBlocked     int
-	unplugged      int
-	vipsFiltered   int
+	tcpBlocked       int
+	connectBlocked   int
+	udpBlocked       int
+	fragmentsBlocked int
+	uplinkDown       int
 
 	failingReadBacks int // how many more changes of the addresses succeed, but return an error
 }
@@ -78,6 +78,17 @@ func (h *Host) running() *process {
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
 	return h.process
+}
+
+// isResponsive reports whether vipctl would get a response from a member on the host.
+func (h *Host) isResponsive() bool {
+	h.world.mu.Lock()
+	defer h.world.mu.Unlock()
+	return h.runsVipd()
+}
+
+func (h *Host) isWitness() bool {
+	return h.world.setup.Witness && h == h.world.hosts[len(h.world.hosts)-1]
 }
 
 // Start starts the daemon, and first boots the machine if it is off. It does nothing if the daemon is running.
@@ -114,10 +125,7 @@ func (h *Host) Start() {
 		p.stopRequested = true
 		p.end()
 	}
-	if h.runtimeStore == nil || h.lostData {
-		h.faults.amnesiaAt = time.Now()
-		h.faults.hasSavedGrants = false
-	}
+	w.observe()
 	w.mu.Unlock()
 	w.background.Go(p.trackMember)
 	w.background.Go(func() { w.attempt(func() { h.supervise(p) }) })
@@ -157,15 +165,6 @@ func (h *Host) Stop() {
 	}
 }
 
-// recordStoppedVoter records that an exiting daemon has stopped responding to lease renewals. The process can take seconds
-// longer to end, for example while it waits for a peer that hangs. The caller holds the world's mu.
-func (h *Host) recordStoppedVoter() {
-	// A clean stop alone costs nothing, but its vote may be the one that another holder needs for a quorum.
-	if h.world.history.view != nil && h.world.isAnotherHostDisturbed(h) {
-		h.world.allowFailover()
-	}
-}
-
 // requestStop asks the daemon to exit. It returns the daemon's process, or nil if none is running.
 func (h *Host) requestStop() *process {
 	h.world.mu.Lock()
@@ -177,14 +176,6 @@ func (h *Host) requestStop() *process {
 		h.process = nil
 	}
 	return p
-}
-
-// respondsWhileExiting reports whether the daemon has been asked to exit, but still responds to lease renewals. The caller
-// holds the world's mu.
-func (h *Host) respondsWhileExiting() bool {
-	p := h.newest
-	isExiting := p != nil && p.stopRequested
-	return isExiting && p.runsLeaseLoop() && !p.stopped && h.udpBlocked == 0
 }
 
 // Kill ends the daemon with SIGKILL.
@@ -214,6 +205,7 @@ func (h *Host) powerOff() {
 			h.fence = nil
 			h.sockets = nil
 			h.runtimeStore = nil
+			h.isPrepared = false
 		})
 	}, "%s loses power", h.Name)
 	h.insert(h.disk.afterPowerLoss())
@@ -221,14 +213,9 @@ func (h *Host) powerOff() {
 
 // crash ends the daemon's process at once. The caller holds the world's mu.
 func (h *Host) crash(notifyPeers bool) {
-	h.faults.crashedAt = time.Now()
 	p := h.process
 	if p == nil {
 		return
-	}
-	// A member trusts only the grants of its immediate predecessor, and one that is still starting has not saved them yet.
-	if p.status.member == nil {
-		h.faults.hasSavedGrants = false
 	}
 	h.process = nil
 	p.halt(false)
@@ -241,7 +228,7 @@ func (h *Host) crash(notifyPeers bool) {
 
 // serves reports whether the host serves an address. The caller holds the world's mu.
 func (h *Host) serves(ip netip.Addr) bool {
-	if !h.on || h.kernelTime.rate == 0 || h.world.blackout {
+	if !h.on || h.kernelTime.rate == 0 {
 		return false
 	}
 	for _, address := range h.addresses {

@@ -19,9 +19,6 @@ func (h *Host) setStopped(stopped bool) {
 	}
 }
 
-// isFrozen reports whether the daemon is stopped, alone or with its whole machine. The caller holds the world's mu.
-func (h *Host) isFrozen() bool { return h.isPaused() || (h.process != nil && h.process.stopped) }
-
 // Pause pauses the whole machine, including its clocks, as a hypervisor does. The machine cannot detect that.
 func (h *Host) Pause() { h.world.fault(func() { h.setClockRates(0, 0) }, "%s is paused", h.Name) }
 
@@ -44,7 +41,6 @@ func (h *Host) Suspend() (resume func()) {
 		measured := int64(max(time.Since(began).Round(time.Second), time.Second))
 		h.hardware.at += measured
 		h.asleep += measured
-		h.faults.amnesiaAt = time.Now()
 		for t := range h.timers {
 			if t.firesOnResume {
 				t.fire()

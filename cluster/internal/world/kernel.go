@@ -2,7 +2,6 @@ package world
 
 import (
 	"context"
-	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -11,7 +10,6 @@ import (
 
 	"vipd/cluster/platform"
 	"vipd/vip"
-	"vipd/vip/announce"
 	"vipd/vip/iproute"
 )
 
@@ -54,11 +52,6 @@ func (processKernel) LimitRouting(time.Duration) error { return nil }
 // OpenAddresses implements platform.Kernel.
 func (k processKernel) OpenAddresses() (platform.Addresses, error) {
 	return &addresses{k.process}, nil
-}
-
-// OpenAnnouncer implements platform.Kernel.
-func (k processKernel) OpenAnnouncer(_, _ func(netip.Addr) bool) platform.Announcer {
-	return quietAnnouncer{k.host}
 }
 
 // SetRoutes implements platform.Kernel.
@@ -180,16 +173,6 @@ func (a *addresses) Local(addrs []netip.Addr) []netip.Addr {
 	return local
 }
 
-// Interfaces implements platform.Addresses.
-func (a *addresses) Interfaces() (map[string]vip.Interface, error) {
-	return map[string]vip.Interface{
-		"eth0":      {Index: 2, Name: "eth0", Up: true, Running: true, MAC: a.host.mac()},
-		serviceLink: {Index: 3, Name: serviceLink, Up: true, Running: !a.host.serviceDown.Load()},
-	}, nil
-}
-
-func (h *Host) mac() net.HardwareAddr { return append(net.HardwareAddr{2, 0}, h.ip.AsSlice()...) }
-
 // Gateways implements platform.Addresses. This world has no gateways.
 func (*addresses) Gateways() ([]netip.Addr, error) { return nil, nil }
 
@@ -208,22 +191,6 @@ func (a *addresses) Watch(ctx context.Context, changed chan<- struct{}) error {
 
 // Close implements platform.Addresses.
 func (*addresses) Close() error { return nil }
-
-// quietAnnouncer only counts announcements, because clients in this world do not need them.
-type quietAnnouncer struct{ host *Host }
-
-func (a quietAnnouncer) Announce(targets []announce.Target) {
-	a.host.announced.Add(int64(len(targets)))
-}
-
-func (quietAnnouncer) Stop([]netip.Addr)              {}
-func (quietAnnouncer) SetGroups(int)                  {}
-func (quietAnnouncer) Conflicts() []announce.Conflict { return nil }
-func (quietAnnouncer) Run(ctx context.Context) error {
-	<-ctx.Done()
-	return nil
-}
-func (quietAnnouncer) Close() error { return nil }
 
 // PathTo implements platform.Kernel.
 func (k processKernel) PathTo(netip.Addr) ([]netip.Addr, error) {

@@ -41,7 +41,7 @@ func TestLongLargeClusterFailsOver(t *testing.T) {
 			w.Sleep(quietAfter)
 			holder, group := w.withRole(role)
 			repair := w.Isolate(holder)
-			w.awaitTakeover(group, holder, failover)
+			w.awaitTakeover(group, holder, failoverTime)
 			w.Sleep(5 * time.Second)
 			repair()
 		}
@@ -119,6 +119,7 @@ func TestLongStatusOfALargeCluster(t *testing.T) {
 func TestRemovedLearner(t *testing.T) {
 	need.Time(t)
 	Play(t, eight, func(w *World) {
+		w.judgeOnlySafety()
 		learner, group := w.withRole("learner")
 		mustCall(w.Leader(), api.RemoveRequest{Node: learner.Name, Force: true})
 		w.Within(2*time.Second, "the learner reports its removal, and another host serves its group", func() bool {
@@ -274,7 +275,7 @@ func TestLongHundredNodes(t *testing.T) {
 			w.Sleep(5 * time.Second)
 			holder, group := w.withRole(role)
 			holder.PowerOff()
-			w.awaitTakeover(group, holder, failover)
+			w.awaitTakeover(group, holder, failoverTime)
 		}
 		w.Settle()
 	})

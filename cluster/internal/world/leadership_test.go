@@ -72,6 +72,7 @@ func TestLeaderBehindFirewallAfterReboots(t *testing.T) {
 	for name, shutDown := range map[string]func(*Host){"shutdown": (*Host).Stop, "power loss": func(*Host) {}} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+				w.judgeOnlySafety()
 				leader, holder, third := roles(w)
 				shutDown(holder)
 				holder.PowerOff()

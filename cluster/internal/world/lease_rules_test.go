@@ -20,6 +20,7 @@ const grantExpiry = 1100 * time.Millisecond
 func withSeeds(t *testing.T, hosts int, scenario func(w *World, leader, holder *Host, others []*Host)) {
 	for seed := range uint64(3) {
 		Play(t, Setup{Hosts: hosts, Groups: 1, Seed: seed + 1}, func(w *World) {
+			w.judgeOnlySafety()
 			leader, holder, _ := roles(w)
 			scenario(w, leader, holder, w.Hosts(leader, holder))
 			w.Sleep(2 * time.Second)
@@ -262,5 +263,19 @@ func TestLaggingVoterRestartsDuringFailover(t *testing.T) {
 		unblock()
 		witness.Start()
 		w.Within(state.WAN.Lease/3, "the standby serves", func() bool { return leader.Holds("g1") })
+	})
+}
+
+// A long lease that was tried once must not slow down every later boot.
+func TestEarlierLongLeaseIsForgotten(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		long := state.Profile{Name: "custom", Renew: time.Second, Lease: 15 * time.Second, Margin: state.LAN.Margin}
+		for _, profile := range []state.Profile{long, state.LAN} {
+			setProfile(w, w.Leader(), profile)
+			w.Sleep(time.Second)
+		}
+		w.Sleep(long.Lease + 3*time.Second)
+		w.rebootAll()
+		w.HeldWithin(8 * time.Second)
 	})
 }

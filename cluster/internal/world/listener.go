@@ -23,7 +23,12 @@ type listener struct {
 }
 
 // HasAddress implements platform.Network.
-func (p *process) HasAddress(ip netip.Addr) (bool, error) { return ip == p.host.ip, nil }
+func (p *process) HasAddress(ip netip.Addr) (bool, error) {
+	h := p.host
+	h.world.mu.Lock()
+	defer h.world.mu.Unlock()
+	return ip == h.ip || slices.ContainsFunc(h.addresses, func(a hostAddress) bool { return a.Prefix.Addr() == ip }), nil
+}
 
 // DefaultAddress implements platform.Network.
 func (p *process) DefaultAddress(func(netip.Addr) bool) (netip.Addr, error) { return p.host.ip, nil }
@@ -113,10 +118,6 @@ func (p *process) Dial(ctx context.Context, from netip.Addr, to string) (net.Con
 		if wait == 0 { // The SYN was lost. Retransmit it with exponential backoff, like Linux.
 			wait = backoff
 			backoff *= 2
-			w := p.host.world
-			w.mu.Lock()
-			w.noteRetransmission(p.host.ip, w.network.translate(at).Addr(), wait)
-			w.mu.Unlock()
 		}
 		timer := time.NewTimer(wait)
 		select {

@@ -139,7 +139,7 @@ func TestBootingHostDoesNotPreempt(t *testing.T) {
 		w.awaitHolder("g1", preferred, placementTime)
 		boot()
 		standby.PowerOff()
-		w.awaitHolder("g1", preferred, failover)
+		w.awaitHolder("g1", preferred, failoverTime)
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"vipd/cluster/control/health"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
@@ -14,33 +13,21 @@ import (
 // statusInterval is how often the simulator reads the status of each member.
 const statusInterval = 20 * time.Millisecond
 
-// memberStatus is what the availability check knows about the inside of a daemon. It is zero if no member is running.
+// memberStatus is what the tests of safety and durability know about the inside of a daemon. The judge of availability does not
+// use it. It is zero if no member is running.
 type memberStatus struct {
 	member       *wiring.Member
 	view         *state.State
+	startedAt    time.Time
 	newestConfig uint64    // the index of the newest voter configuration in the log, committed or not
 	registered   bool      // the node has seen its process in the log
-	caughtUp     bool      // the node has replayed its log
 	leadsSince   time.Time // zero unless the node is the leader
 	logEnd       consensus.LogPosition
 	mayGrant     bool
 	rolledBack   bool // the node knows of a rollback of its disk, and has not recovered from it
 	isOnlyVoter  bool // according to its own log
 	diskFailed   bool
-	diverged     bool
-	silent       bool          // a drill drops the node's renewals and reports
-	isolated     bool          // the node considers itself cut off from the network of a group
-	stopping     bool          // the member is handing over its groups, for example because it leaves the cluster
-	maxLease     time.Duration // the longest lease that the voter may have granted, by its disk and its log
-	hasLease     bool          // the node believes that it has a lease, or a grant from the former voters
-	leaseLeft    time.Duration // of the node's lease, or of its first grant if that ends earlier
-
-	blackholes map[string]health.Blackhole // the groups that the node remembers as blackholed, by name
-}
-
-// isAboutToLapse reports whether the node's fence may close before the next status is read.
-func (s memberStatus) isAboutToLapse(profile state.Profile) bool {
-	return s.leaseLeft < profile.Lease/4+statusInterval
+	hasLease     bool // the node believes that it has a lease, or a grant from the former voters
 }
 
 // trackMember keeps p.status up to date until the process ends. It runs in a goroutine of its own, because the daemon
@@ -61,15 +48,16 @@ func (p *process) trackMember() {
 }
 
 func (p *process) setStatus(status memberStatus) {
-	p.host.world.mu.Lock()
-	defer p.host.world.mu.Unlock()
-	if len(status.blackholes) > len(p.status.blackholes) && !p.dead {
-		p.host.checkBlackholeIsReal()
-	}
+	w := p.host.world
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if p.status.hasLease && !status.hasLease && status.member == p.status.member && !p.dead {
 		p.host.checkHooksAreKilled()
 	}
 	p.status = status
+	if p == p.host.process {
+		w.followLog(p.host)
+	}
 }
 
 func (p *process) readStatus(previous memberStatus) memberStatus {
@@ -78,32 +66,21 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		return memberStatus{}
 	}
 	if m != previous.member {
-		previous = memberStatus{}
+		previous = memberStatus{startedAt: time.Now()}
 	}
 	view := m.View()
-	report := m.Control.Health.Cluster().Own()
 	status := memberStatus{
 		member:       m,
 		view:         view,
+		startedAt:    previous.startedAt,
 		logEnd:       m.Raft.LastPersisted(),
 		newestConfig: m.Raft.NewestConfig(),
 		registered:   previous.registered || m.Self.IsRegisteredIn(view),
-		caughtUp:     m.Raft.CaughtUp(),
 		mayGrant:     m.Raft.MayPromise(),
 		rolledBack:   m.Raft.RolledBack() != nil,
 		isOnlyVoter:  m.Raft.IsOnlyVoter(),
 		diskFailed:   m.Raft.DiskErr() != nil,
-		diverged:     m.Raft.Diverged() != nil,
-		silent:       m.Control.Drills.IsSilent(),
-		isolated:     len(report.IsolatedOn) > 0,
-		blackholes:   report.Blackholed,
-		stopping:     report.Stopping,
-		maxLease:     max(m.Stores.Voter.MaxLease(), view.MaxLeaseInUse()),
 		hasLease:     m.Lease.Status().AcquiredAt != lease.Never || len(m.Gate.Granted()) > 0,
-		leaseLeft:    -m.Lease.SinceLeaseExpiry(),
-	}
-	if deadline := m.Gate.Deadline(); deadline != 0 {
-		status.leaseLeft = min(status.leaseLeft, deadline.Sub(m.Clock.Now()))
 	}
 	if m.Raft.Leads() {
 		status.leadsSince = cmp.Or(previous.leadsSince, time.Now())

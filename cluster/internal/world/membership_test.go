@@ -21,7 +21,7 @@ func TestVotersAreReplaced(t *testing.T) {
 		voters := w.Hosts(learner, leader)
 		victim, other := voters[0], voters[1]
 		w.Move("g1", leader)
-		outages := w.recordOutages("g1")
+		began := time.Now()
 
 		mustCall(leader, api.VotersRequest{ReplaceAfter: new(time.Second)})
 		expectRefusal(leader, api.RemoveRequest{Node: victim.Name}, "alive")
@@ -39,7 +39,7 @@ func TestVotersAreReplaced(t *testing.T) {
 		mustCall(leader, api.RemoveRequest{Node: other.Name, Force: true})
 		expectRefusal(other, api.DrainRequest{Node: leader.Name, On: true}, "")
 
-		if all := outages(); len(all) > 0 || !leader.Holds("g1") {
+		if all := w.outages("g1", began); len(all) > 0 || !leader.Holds("g1") {
 			w.Fail("the holder was interrupted: %v", all)
 		}
 	})
@@ -81,6 +81,7 @@ func TestJoiningHostIsRemoved(t *testing.T) {
 // A removed holder loses its groups, even if it never learns of its removal.
 func TestRemovedHolderThatCannotBeTold(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		leader, holder, _ := roles(w)
 		w.BlockTCP(holder)
 		mustCall(leader, api.RemoveRequest{Node: holder.Name, Force: true})
@@ -105,6 +106,7 @@ func TestOnlyVoterIsRemoved(t *testing.T) {
 		mustCall(c, api.RoleRequest{Node: "a", Role: "learner"})
 		mustCall(c, api.RoleRequest{Node: "b", Role: "learner"})
 		mustCall(c, api.RoleRequest{Node: "b", Role: "auto"})
+		w.disturb(c)
 		mustCall(w.Host("a"), api.RemoveRequest{Node: "c", Force: true})
 	})
 }
@@ -281,6 +283,7 @@ func TestOneOfTwoVotersLeaves(t *testing.T) {
 // removal is committed, because the leader needs its vote to be elected again.
 func TestLeaveWaitsUntilTheRemovalIsCommitted(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		crashAndRestart(w.Hosts()...)
 		leader := w.awaitLeader() // A new leader waits for one lease before it changes the voters.
 		leaving := w.Hosts(leader)[0]
@@ -429,6 +432,6 @@ func TestHostReturnsDuringRestartHoldOfAnother(t *testing.T) {
 		w.Sleep(placementTime)
 		w.BlockTCP(leader)
 		holder.PowerOff()
-		w.awaitHolder("g1", returning, failover)
+		w.awaitHolder("g1", returning, failoverTime)
 	})
 }

@@ -3,7 +3,6 @@ package world
 import (
 	"math/rand/v2"
 	"net/netip"
-	"slices"
 	"time"
 )
 
@@ -19,6 +18,10 @@ type network struct {
 	streams      map[int]*stream // by ID, because the overlay supports only small maps with pointers as keys
 	lastStream   int
 	helloSockets map[*helloSocket]bool
+	vrrpSockets  []*vrrpSocket
+	hosts        map[netip.Addr]*Host
+	neighbors    map[netip.Addr]*Host // the clients' neighbour cache
+	gatewayMute  int
 	occupied     map[netip.Addr]bool         // addresses of hosts outside the cluster
 	probedAt     map[conflictProbe]time.Time // when each conflict probe began
 	lastPort     uint16
@@ -49,6 +52,8 @@ func newNetwork(w *World, seed uint64) *network {
 		listeners:      map[netip.AddrPort]*listener{},
 		streams:        map[int]*stream{},
 		helloSockets:   map[*helloSocket]bool{},
+		hosts:          map[netip.Addr]*Host{},
+		neighbors:      map[netip.Addr]*Host{},
 		occupied:       map[netip.Addr]bool{},
 		probedAt:       map[conflictProbe]time.Time{},
 		lastPort:       32767,
@@ -56,18 +61,41 @@ func newNetwork(w *World, seed uint64) *network {
 	}
 }
 
-// delay returns the delay of a packet, or false if the packet is lost.
+// delay returns the delay of a packet on the cluster's network, or false if the packet is lost.
 func (n *network) delay(from, to netip.Addr) (time.Duration, bool) {
-	if !n.isConnected(from, to) || n.rand.Float64() < n.quality.Loss {
+	if n.hosts[from] == nil || n.hosts[to] == nil {
 		return 0, false
 	}
-	return 100*time.Microsecond + rand.N(n.quality.Delay) + n.delays[route{from, to}], true
+	return n.delayOn(n.world.setup.clusterNetwork(), n.hosts[from], n.hosts[to])
 }
 
-// isConnected reports whether a route is not cut, and the hosts at both ends are on.
-func (n *network) isConnected(from, to netip.Addr) bool {
-	isOff := func(h *Host) bool { return !h.on && (h.ip == from || h.ip == to) }
-	return n.cuts[route{from, to}] == 0 && !slices.ContainsFunc(n.world.hosts, isOff)
+// delayOn is like delay, for any network.
+func (n *network) delayOn(network string, from, to *Host) (time.Duration, bool) {
+	delivery := 1 - n.quality.Loss
+	if from != to {
+		delivery *= (1 - from.ports[network].loss) * (1 - to.ports[network].loss)
+	}
+	if !n.connects(network, from, to) || n.rand.Float64() >= delivery {
+		return 0, false
+	}
+	delay := 100*time.Microsecond + rand.N(n.quality.Delay) + n.delays[route{from.ip, to.ip}]
+	if from.isWitness() != to.isWitness() {
+		delay += n.world.setup.WitnessRoundTrip / 2
+	}
+	return delay, true
+}
+
+// connects reports whether a network can carry frames from one host to another.
+func (n *network) connects(network string, from, to *Host) bool {
+	isCabled := from == to || (from.ports[network].sends() && to.ports[network].receives())
+	return isCabled && from.on && to.on && n.cuts[route{from.ip, to.ip}] == 0
+}
+
+// exchangesFrames reports whether a request from one host to another and its reply both arrive.
+func (n *network) exchangesFrames(network string, a, b *Host) bool {
+	_, there := n.delayOn(network, a, b)
+	_, back := n.delayOn(network, b, a)
+	return there && back
 }
 
 // roundTrip is like delay, but for a TCP segment and its acknowledgement.

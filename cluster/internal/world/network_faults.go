@@ -54,38 +54,15 @@ func (w *World) BlockUDP(h *Host) (repair func()) {
 	return w.countedFault(&h.udpBlocked, "UDP to "+h.Name+" is blocked")
 }
 
-// Unplug makes a host's switch port on the service network stop forwarding, while it keeps its carrier. The cluster
-// uses another network and is not affected.
-func (w *World) Unplug(h *Host) (repair func()) {
-	w.mu.Lock()
-	w.history.earlierPortOutageAt = latestOf(w.hosts, func(f *hostHistory) time.Time { return f.portDownAt })
-	w.mu.Unlock()
-	return w.portFault(&h.unplugged, "the service port of "+h.Name+" does not forward")
-}
-
-// FilterVIPs makes a host's switch port on the service network drop all source addresses except the host's own, as
-// port security does.
-func (w *World) FilterVIPs(h *Host) (repair func()) {
-	return w.portFault(&h.vipsFiltered, "the service port of "+h.Name+" drops virtual IPs")
+// BlockFragments makes a host's firewall drop the datagrams to it that do not fit into one frame.
+func (w *World) BlockFragments(h *Host) (repair func()) {
+	return w.countedFault(&h.fragmentsBlocked, "IP fragments to "+h.Name+" are blocked")
 }
 
 // countedFault begins a fault of which several may be active at once. active is their number.
 func (w *World) countedFault(active *int, description string) (repair func()) {
 	w.fault(func() { *active++ }, "fault: %s", description)
 	return func() { w.fault(func() { *active-- }, "repaired: %s", description) }
-}
-
-// portFault is like countedFault, for faults that cannot affect leases and therefore excuse no downtime.
-func (w *World) portFault(active *int, description string) (repair func()) {
-	count := func(event string, delta int) {
-		w.note("%s: %s", event, description)
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		*active += delta
-		w.sampleFaults()
-	}
-	count("fault", 1)
-	return func() { count("repaired", -1) }
 }
 
 // Delay delays the packets from some hosts to others.
@@ -127,8 +104,9 @@ func (w *World) repairNetwork() {
 			h.tcpBlocked = 0
 			h.connectBlocked = 0
 			h.udpBlocked = 0
-			h.unplugged = 0
-			h.vipsFiltered = 0
+			h.fragmentsBlocked = 0
+			h.ports = healthyPorts()
+			h.notifyWatchers()
 		}
 	}, "the network is repaired")
 }

@@ -44,7 +44,7 @@ func TestPreemptDelay(t *testing.T) {
 		g.PreemptDelay = 10 * time.Second
 		w.apply(leader, g)
 		preferred.PowerOff()
-		next := w.awaitTakeover("g1", preferred, failover)
+		next := w.awaitTakeover("g1", preferred, failoverTime)
 		preferred.Start()
 		w.stays("g1", next, 9*time.Second)
 		w.awaitHolder("g1", preferred, 5*time.Second)
@@ -83,6 +83,7 @@ func TestMoveOnLaggingNode(t *testing.T) {
 // A node that learns late of an undrain does not refuse a command on the grounds of its outdated view.
 func TestCommandsOnLaggingNode(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		leader, holder, lagging := roles(w)
 		drain := func(at, h *Host, on bool) { mustCall(at, api.DrainRequest{Node: h.Name, On: on}) }
 		drain(lagging, lagging, true)

@@ -10,6 +10,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/cluster/core/state"
 )
 
 // Timeouts of commands. A join takes longest, because it returns only when the node votes.
@@ -40,13 +41,6 @@ func callWithin[Out any](timeout time.Duration, h *Host, request api.Request[Out
 
 	text, _ := json.Marshal(request) // The verbs of package fmt would print pointers, which differ between runs.
 	w.note("vipctl on %s: %T%.200s", h.Name, request, text)
-	switch request := any(request).(type) { // The availability check may miss the states that these two pass through.
-	case api.LeaveRequest:
-		p.leaveRequests.Add(1)
-		defer p.leaveRequests.Add(-1)
-	case api.RestartHoldRequest:
-		h.requestedHold.Store(int64(request.Duration))
-	}
 	result, err := api.Call(ctx, p.node, request)
 	w.mu.Lock()
 	dead := p.dead
@@ -54,8 +48,12 @@ func callWithin[Out any](timeout time.Duration, h *Host, request api.Request[Out
 	if dead {
 		return none, errKilled
 	}
-	w.note("vipctl on %s: %T returns %v", h.Name, request, err)
-	return result, err
+	if err != nil {
+		w.note("vipctl on %s: %T returns %v", h.Name, request, err)
+		return result, err
+	}
+	recordOrder(h, request)
+	return result, nil
 }
 
 // try sends a request to a host's daemon, and reports whether it succeeded.
@@ -92,6 +90,18 @@ func (w *World) Reinstall(h, at *Host) {
 func (w *World) token(at *Host) string { return mustCall(at, api.TokenRequest{}).Token }
 
 func (w *World) joinWith(h *Host, token string) { mustCall(h, api.JoinRequest{Token: token}) }
+
+// eventsAt returns the history since a time, as a host has it.
+func eventsAt(h *Host, since time.Time) (events []*state.Event) {
+	_, err := api.Call(context.Background(), h.Node(), api.EventsRequest{Since: since, Each: func(e *state.Event, _ bool) error {
+		events = append(events, e)
+		return nil
+	}})
+	if err != nil {
+		h.world.Fail("events: %v", err)
+	}
+	return events
+}
 
 // warns reports whether the status on a host has a condition with the given code whose message contains text.
 func warns(at *Host, code condition.Code, text string) bool {

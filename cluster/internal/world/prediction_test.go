@@ -23,21 +23,21 @@ const settledAfter = 8 * time.Second
 // have predicted.
 func TestPredictionsComeTrue(t *testing.T) {
 	need.Time(t)
-	for seed := range searchSeeds([]uint64{1, 2, 3, 4, 5, 6, 8, 124, 90087, 90459, 91053, 91233, 92565, 980301}) {
+	for seed := range searchSeeds(seedsFrom(1, 12)) {
 		replay := labelWithReplay(t.Name(), seed)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			run(t, Setup{Hosts: 3, Groups: 4, Witness: seed%2 == 0, Seed: seed}, func(w *World) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				groups := randomGroups(w, random)
 				if groups[0].Apart.Strict {
-					w.judgeOnlySafety() // The availability check does not know that such a group has to stay down.
+					w.judgeOnlySafety() // The judge does not know that such a group has to stay down.
 				}
 				p := predictions{w}
 				p.checkApply(groups)
 				p.checkDrill()
 				p.checkUnpin(w.fullNodes()[random.IntN(len(w.fullNodes()))])
 				if seed%3 == 0 {
-					w.judgeOnlySafety() // The availability check does not know how sets and weights interact.
+					w.judgeOnlySafety() // The judge does not know how sets and weights interact.
 					p.checkFailingService(groups, random)
 				}
 				victim := w.fullNodes()[random.IntN(len(w.fullNodes()))]

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 
 	"vipd/bond"
 	"vipd/cluster"
@@ -36,9 +35,8 @@ type process struct {
 	helper        *helper
 
 	// A request of vipctl runs in the caller's goroutine, but must not outlive the process.
-	serving       context.Context
-	requests      sync.WaitGroup
-	leaveRequests atomic.Int32 // how many of those are requests to leave the cluster
+	serving  context.Context
+	requests sync.WaitGroup
 }
 
 // start starts the daemon with the data on the host's disk. It returns when the daemon is ready or has failed.
@@ -81,7 +79,7 @@ func (h *Host) start() (*process, error) {
 	if h.world.setup.WithAdversary {
 		o.ReplaceControl = h.world.controlUntilHijacked
 	}
-	if hosts := h.world.hosts; h.world.setup.Witness && h == hosts[len(hosts)-1] {
+	if h.isWitness() {
 		o.Witness = true
 		o.Fence = false
 		o.Kernel = platform.Unprivileged(o.Kernel)
@@ -108,17 +106,6 @@ func (h *Host) start() (*process, error) {
 		end()
 		return nil, p.err
 	}
-}
-
-// runsLeaseLoop reports whether the daemon renews and grants leases. Only that loop has kernel timers, and it closes them
-// when it ends. The caller holds the world's mu.
-func (p *process) runsLeaseLoop() bool {
-	for t := range p.host.timers {
-		if t.owner == p {
-			return true
-		}
-	}
-	return false
 }
 
 // beginRequest reports whether the process still accepts a request. If so, the caller must call p.requests.Done.
@@ -169,6 +156,9 @@ func (p *process) wake() {
 		t.changed.Broadcast()
 	}
 	for _, s := range n.packets {
+		s.changed.Broadcast()
+	}
+	for _, s := range n.vrrpSockets {
 		s.changed.Broadcast()
 	}
 	for _, l := range n.listeners {

@@ -253,11 +253,11 @@ func (o *operator) recoverFromLostEntries() {
 func (o *operator) repairLostVoterChange() {
 	w := o.world
 	w.mu.Lock()
-	mayBeLost := w.mayHaveMissedARollback(w.history.votersChangedAt)
+	mayBeLost := w.mayHaveMissedARollback(w.log.votersChangedAt)
 	w.mu.Unlock()
 	if mayBeLost {
 		w.Within(settleTimeout, "a leader is elected", func() bool { return w.Leader() != nil })
-		w.Sleep(statusInterval + checkInterval) // until the availability check has seen that leader
+		w.Sleep(2 * statusInterval) // until followLog has seen that leader
 	}
 	if w.isVoterChangeLost() {
 		w.restartWithoutSavedGrants()

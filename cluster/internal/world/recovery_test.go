@@ -99,6 +99,7 @@ func TestPairIsRestoredBesideItsWitness(t *testing.T) {
 	for _, role := range []string{"witness", "learner"} {
 		t.Run(role, func(t *testing.T) {
 			Play(t, Setup{Hosts: 3, Groups: 1, Witness: true}, func(w *World) {
+				w.judgeOnlySafety()
 				a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
 				mustCall(a, api.RoleRequest{Node: witness.Name, Role: role})
 				backup := a.Snapshot()

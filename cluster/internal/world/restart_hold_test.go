@@ -24,7 +24,7 @@ func TestRestartHoldKeepsAddresses(t *testing.T) {
 		crashAndRestart(third)
 		w.Sleep(time.Second)
 		holder.Kill()
-		w.awaitTakeover("g1", holder, failover)
+		w.awaitTakeover("g1", holder, failoverTime)
 	})
 }
 
@@ -104,13 +104,14 @@ func TestFailoverAfterRestartHoldOfAStandby(t *testing.T) {
 		w.Rejoined()
 		w.Sleep(2 * time.Second)
 		holder.PowerOff()
-		w.HeldWithin(failover)
+		w.HeldWithin(failoverTime)
 	})
 }
 
 // Host a and the witness are a quorum, whatever b's restart-hold does.
 func TestRestartHoldDoesNotInterruptTheOtherHost(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2, Witness: true}, func(w *World) {
+		w.judgeOnlySafety()
 		a, b := w.Host("a"), w.Host("b")
 		w.Move("g1", a)
 		w.Move("g2", b)

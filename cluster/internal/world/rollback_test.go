@@ -8,7 +8,6 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/core/consensus"
 	"vipd/e2e/need"
 )
 
@@ -80,7 +79,8 @@ func TestRolledBackVoterRejoinsSoonAfterAPartition(t *testing.T) {
 // A voter is rolled back during a partition, and catches up before it next queries its peers. One peer then fails, and the
 // other reveals the rollback. The voter grants no leases until the failed peer responds too; see storage/README.md.
 func TestRollbackIsNoticedAfterCatchingUp(t *testing.T) {
-	noticeLate := func(w *World) (failed *Host) {
+	Play(t, threeHosts, func(w *World) {
+		w.judgeOnlySafety()
 		leader, holder, voter := roles(w)
 		backup := outdatedBackup(w, voter)
 		reconnect := w.Isolate(voter)
@@ -89,56 +89,10 @@ func TestRollbackIsNoticedAfterCatchingUp(t *testing.T) {
 		// of these later queries has timed out.
 		w.Sleep(7700 * time.Millisecond)
 		reconnect()
-		w.Within(3*time.Second, "the voter has rejoined", func() bool { return mayGrant(voter) })
+		w.Within(3*time.Second, "the voter has rejoined", func() bool { return voter.Node().RunningMember().Lease.Status().PastStartupWait })
 		leader.PowerOff()
 		w.stays("g1", holder, time.Second)
 		w.Within(6*time.Second, "the holder loses its quorum", func() bool { return !holder.Holds("g1") })
-		return leader
-	}
-	t.Run("downtime until the peer returns is accepted", func(t *testing.T) {
-		Play(t, threeHosts, func(w *World) {
-			failed := noticeLate(w)
-			w.Sleep(recoveryTime)
-			failed.Start()
-			w.Rejoined()
-		})
-	})
-	t.Run("later downtime is reported", func(t *testing.T) {
-		Play(t, threeHosts, func(w *World) {
-			failed := noticeLate(w)
-			failed.Start()
-			w.Rejoined()
-			w.Sleep(recoveryTime)
-			w.blink(w.Holder("g1"))
-			w.expectReport("although it is healthy", 2*handoverTime)
-		})
-	})
-}
-
-// A voter is rolled back during a partition, and recovers between two readings of its status. Long afterwards, the test makes
-// the voter report a rollback that did not happen. The availability check must not take that for the late discovery.
-func TestFalseRollbackIsNotExcused(t *testing.T) {
-	Play(t, threeHosts, func(w *World) {
-		leader, _, voter := roles(w)
-		backup := outdatedBackup(w, voter)
-		reconnect := w.Isolate(voter)
-		voter.RollBack(backup)
-		w.Sleep(7700 * time.Millisecond) // as in TestRollbackIsNoticedAfterCatchingUp
-		reconnect()
-		w.Rejoined()
-		w.Sleep(recoveryTime)
-
-		w.mu.Lock()
-		status := voter.memberStatus()
-		w.mu.Unlock()
-		neverStored := status.logEnd
-		neverStored.Index += 1000
-		status.member.Raft.Compare(status.member.Self.DataDirID, neverStored, consensus.LogPosition{})
-		leader.PowerOff()
-		w.expectReport("although it is healthy", recoveryTime)
-
-		voter.Kill()
-		voter.Start()
 		leader.Start()
 		w.Rejoined()
 	})
@@ -174,6 +128,7 @@ func TestRecoveryFromARollbackLasts(t *testing.T) {
 func TestOneVoterLostAndOneRolledBack(t *testing.T) {
 	for seed, leaderCrashes := range []bool{true, false, false, false, false} {
 		Play(t, Setup{Hosts: 3, Groups: 1, Seed: uint64(seed)}, func(w *World) {
+			w.judgeOnlySafety()
 			leader, rolledBack, lost := roles(w)
 			backup := rolledBack.Snapshot()
 			w.Move("g1", leader)
@@ -200,6 +155,7 @@ func TestOneVoterLostAndOneRolledBack(t *testing.T) {
 // Two of three voters are rolled back at once, as after a failure of the hypervisor that both run on.
 func TestTwoOfThreeVotersRolledBack(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		leader, b, c := roles(w)
 		backupB, backupC := b.Snapshot(), c.Snapshot()
 		w.Move("g1", leader)
@@ -209,13 +165,14 @@ func TestTwoOfThreeVotersRolledBack(t *testing.T) {
 		w.HeldWithin(5 * time.Second)
 		w.Sleep(30 * time.Second) // until they have rejoined and vote
 		leader.PowerOff()
-		w.HeldWithin(failover)
+		w.HeldWithin(failoverTime)
 	})
 }
 
 // All voters are rolled back, and only a learner has the whole log. The cluster can be recovered from the learner.
 func TestAllVotersRolledBack(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		learner := w.learner()
 		backups := map[*Host]Snapshot{}
 		for _, h := range w.Hosts(learner) {
@@ -252,6 +209,7 @@ func TestOneOfTwoVotersRolledBack(t *testing.T) {
 // the entry was never committed, so the operator has to recover the cluster. Status says so.
 func TestOneOfTwoVotersLosesTheOnlyCopyOfAnEntry(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		leader := w.Leader()
 		follower := w.Hosts(leader)[0]
 		backup := leader.Snapshot()
@@ -319,6 +277,7 @@ func TestRolledBackVoterHonorsLongLease(t *testing.T) {
 // elect a second leader for the same term. In the end all logs must agree.
 func TestForgottenVote(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
+		w.judgeOnlySafety()
 		first, _, _ := roles(w)
 		backups := map[*Host]Snapshot{}
 		for _, h := range w.Hosts(first) {
@@ -378,6 +337,7 @@ func rollBackPastADemotion(w *World) (upToDate *Host) {
 // After a rollback that no node has noticed, two of three nodes lack a committed demotion. They wait for the node that has it.
 func TestRollbackKeepsWhatAPeerKnowsToBeCommitted(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		repair := w.Isolate(rollBackPastADemotion(w))
 		w.Sleep(10 * time.Second)
 		if elected := w.Leader(); elected != nil {
@@ -393,6 +353,7 @@ func TestRollbackKeepsWhatAPeerKnowsToBeCommitted(t *testing.T) {
 // not claim that the other two can elect a leader.
 func TestRecoverWhenOnlyALostNodeHasACommittedEntry(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		survivor := w.Leader()
 		lost := rollBackPastADemotion(w)
 		lost.PowerOff()
@@ -427,9 +388,10 @@ func TestRestartsRepairALostChangeOfTheVoters(t *testing.T) {
 }
 
 // The same can happen in a random schedule, if the other nodes restart around the rollback and so cannot notice it. The
-// availability check must accept the outage, and the operator must apply the remedy.
+// schedule's operator must then apply the remedy.
 func TestOperatorRepairsALostChangeOfTheVoters(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		leader, upToDate, demoted := roles(w)
 		backup := powerOffAndDemote(w, leader, demoted)
 
@@ -450,7 +412,7 @@ func TestOperatorRepairsALostChangeOfTheVoters(t *testing.T) {
 	})
 }
 
-// If a node that has not restarted could have noticed the rollback, the availability check does not accept a lost change.
+// If a node that has not restarted could have noticed the rollback, a random schedule does not accept a lost change.
 func TestLostChangeOfTheVotersNeedsRestartedPeers(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, upToDate, demoted := roles(w)
@@ -462,7 +424,7 @@ func TestLostChangeOfTheVotersNeedsRestartedPeers(t *testing.T) {
 		w.awaitLeader(upToDate)
 		w.Sleep(time.Second)
 		if w.isVoterChangeLost() {
-			w.Fail("the availability check has ended, although %s remembers the change", upToDate.Name)
+			w.Fail("the change counts as lost, although %s remembers the change", upToDate.Name)
 		}
 		w.judgeOnlySafety()
 	})

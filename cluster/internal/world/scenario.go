@@ -116,16 +116,11 @@ func (w *World) HeldWithin(limit time.Duration) {
 	})
 }
 
-// Setup describes the initial state: hosts a, b, c and so on that form a cluster, and groups g1, g2 and so on with one
-// address each.
-type Setup struct {
-	Hosts, Groups int
-	Witness       bool   // the last host is an unprivileged witness behind NAT
-	Seed          uint64 // for everything random
-	LogBytes      int    // the log size that triggers a snapshot; 0 selects the daemon's default
-	WithoutStatus bool   // the daemons run without the status tier
-	WithAdversary bool   // see [World.Hijack]
-}
+// expect sets the events whose downtime one outage of the scenario may add up to. The default is one failover.
+func (w *World) expect(events ...row) { w.expected = events }
+
+// judgeOnlySafety is for scenarios with three or more overlapping faults, and for those that assert their own downtime.
+func (w *World) judgeOnlySafety() { w.expected = nil }
 
 // Play runs a scenario in virtual time. The test fails if the scenario fails or if a guarantee is violated.
 func Play(t *testing.T, s Setup, scenario func(*World)) {

@@ -43,7 +43,7 @@ func runOnHolder(w *World, broken map[*Host]bool) (holder, standby *Host) {
 	g.Prepare = &state.Hook{Path: "/start", Timeout: time.Minute}
 	g.Release = &state.Hook{Path: "/stop", Timeout: time.Minute}
 	w.applyWithCheck(holder, g, check)
-	w.judgeOnlySafety() // The rules for availability know only checks of the host.
+	w.judgeOnlySafety() // The judge does not know a service that runs only on the holder.
 	w.stays("g1", holder, 2*startPeriod)
 	return holder, standby
 }

@@ -24,6 +24,7 @@ func enableProbes(w *World) {
 // A holder whose switch port stops forwarding is replaced, although it keeps its lease over the cluster's network.
 func TestHoldersPortFails(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		w.expect(deadPort)
 		enableProbes(w)
 		holder := w.Holder("g1")
 		repair := w.Unplug(holder)
@@ -39,6 +40,7 @@ func TestHoldersPortFails(t *testing.T) {
 func TestHoldersPortFailsDuringRestartHold(t *testing.T) {
 	for _, onHolder := range []bool{true, false} {
 		Play(t, pairWithWitness, func(w *World) {
+			w.expect(deadPort)
 			enableProbes(w)
 			holder := w.Holder("g1")
 			if onHolder {
@@ -88,6 +90,7 @@ func TestSwitchDropsVIPOnOnePort(t *testing.T) {
 	need.Time(t)
 	for _, hosts := range []int{2, 3, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
+			w.expect(filteredPort)
 			enableProbes(w)
 			holder := w.Holder("g1")
 			repair := w.FilterVIPs(holder)
@@ -135,6 +138,7 @@ func TestStandbysPortFails(t *testing.T) {
 func TestPairFailsOverWhenTheHoldersPortFails(t *testing.T) {
 	need.Time(t)
 	Play(t, pairWithWitness, func(w *World) {
+		w.expect(deadPort)
 		enableProbes(w)
 		for range 2 {
 			holder := w.Holder("g1")
@@ -188,6 +192,7 @@ func TestCutOffProberDoesNotBlameTheHolder(t *testing.T) {
 func TestPortFailsWhileALinkIsCut(t *testing.T) {
 	for _, fail := range []func(*World, *Host) func(){(*World).Unplug, (*World).FilterVIPs} {
 		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+			w.expect(deadPort)
 			enableProbes(w)
 			holder := w.Holder("g1")
 			w.CutPath(holder, w.Hosts(holder)[0])
@@ -201,6 +206,7 @@ func TestPortFailsWhileALinkIsCut(t *testing.T) {
 // A holder that restarts while it is cut off from one peer gets no report from that peer. It still notices that its port has failed.
 func TestPortFailsAfterARestartBehindACutLink(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {
+		w.expect(deadPort)
 		enableProbes(w)
 		_, holder, third := roles(w)
 		w.CutPath(holder, third)
@@ -252,6 +258,7 @@ func TestYieldingHolderDoesNotOvertakeItsSuccessor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(4) { // Random lease IDs break a tie between two claims.
 				Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
+					w.expect(deadPort)
 					enableProbes(w)
 					leader, holder, successor := roles(w)
 					mustCall(leader, api.DrainRequest{Node: leader.Name, On: true})
@@ -259,23 +266,17 @@ func TestYieldingHolderDoesNotOvertakeItsSuccessor(t *testing.T) {
 					w.Delay([]*Host{holder}, []*Host{successor}, 20*time.Millisecond)
 					w.stays("g1", holder, 3*time.Second)
 
+					announced := holder.announced.Load()
 					w.Unplug(holder)
 					w.awaitTakeover("g1", holder, portFailoverTime)
-					if n := recentReleases(w); n != 1 {
-						w.Fail("the failover took %d releases of the address", n)
+					if holder.announced.Load() != announced {
+						w.Fail("%s has taken g1 again after it had yielded", holder.Name)
 					}
 					w.stays("g1", successor, 3*time.Second)
 				})
 			}
 		})
 	}
-}
-
-// recentReleases returns how often hosts released the first group in the second up to its last release.
-func recentReleases(w *World) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.groups[w.addresses()[0]].releasedAt)
 }
 
 // The probes of a stalled holder fail because its fence has closed, which says nothing about its network. A partition before

@@ -32,7 +32,7 @@ func TestFailoverWaitsForNoDisk(t *testing.T) {
 					}
 					w.Sleep(time.Second)
 					w.Isolate(holder)
-					w.awaitTakeover("g1", holder, failover)
+					w.awaitTakeover("g1", holder, failoverTime)
 					for _, h := range w.hosts {
 						h.SlowDisk(0)
 					}
@@ -51,6 +51,7 @@ func TestStartWithSlowDisks(t *testing.T) {
 	} {
 		for seed := range uint64(4) {
 			Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
+				w.judgeOnlySafety()
 				for _, h := range w.hosts {
 					h.SlowDisk(latency)
 					h.PowerOff()
@@ -117,6 +118,7 @@ func TestStandbyWithFailedDiskReplacesFailingHolder(t *testing.T) {
 // The same holds if the holder's switch port drops the address, although the leader reassigns the group at once.
 func TestStandbyWithFailedDiskReplacesUnreachableHolder(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
+		w.expect(deadPort)
 		enableProbes(w)
 		holder := w.awaitLeader(w.Host("c"))
 		standby := w.Hosts(holder, w.Host("c"))[0]

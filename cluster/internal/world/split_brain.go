@@ -10,17 +10,17 @@ import (
 func (w *World) change(h *Host, do func()) {
 	served := w.eachAddress(h.serves)
 	occupied := w.eachAddress(h.occupies)
+	w.observe()
 	do()
+	w.observe()
 	for i, ip := range w.addresses() {
 		switch serves := h.serves(ip); {
 		case serves && !served[i]:
 			w.note("%s serves %s", h.Name, ip)
 		case served[i] && !serves:
 			w.note("%s no longer serves %s", h.Name, ip)
-			w.recordInterruption(h, ip)
-			w.checkFlapping(ip)
 		}
-		if occupied[i] || !h.occupies(ip) {
+		if occupied[i] || !h.occupies(ip) || w.fallsBack(ip) {
 			continue
 		}
 		for _, other := range w.hosts {
@@ -50,6 +50,19 @@ func (w *World) splitBrain(a, b *Host, ip netip.Addr) {
 		}
 	})
 }
+
+// fallsBack reports whether the operator has given up the first guarantee for an address, with `on_quorum_loss: vrrp`. The
+// caller holds mu.
+func (w *World) fallsBack(ip netip.Addr) bool {
+	for _, g := range w.orders.groups {
+		if g.FallsBack() && slices.Contains(g.IPs(), ip) {
+			return true
+		}
+	}
+	return false
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
 // killTime is how long a script may outlive its daemon's discovery that the lease is lost.
 const killTime = time.Millisecond

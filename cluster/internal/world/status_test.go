@@ -16,15 +16,11 @@ import (
 	"vipd/e2e/need"
 )
 
-// TestStatusMatchesReality causes random lasting faults, waits until the cluster has been stable for the detection
-// time, and compares every node's snapshot with what the simulator knows. If any node claims that one node can fail,
-// the test fails one. It then repairs everything, and compares the history with the outages that a client has seen.
-func TestStatusMatchesReality(t *testing.T) {
-	regressions := []uint64{110234, 110313, 110532, 111155, 111317, 111631, 112202, 112376, 114505, 115096, 160143, 161145}
-	playSituations(t, append(seedsFrom(1, 12), regressions...))
-}
+// After one or two random lasting faults, every node shows exactly the conditions that they explain. If any node claims that one
+// node can fail, the test fails one. No condition outlasts the repair.
+func TestStatusMatchesReality(t *testing.T) { playSituations(t, seedsFrom(1, 24)) }
 
-func TestLongStatusMatchesReality(t *testing.T) { playSituations(t, seedsFrom(13, 300)) }
+func TestLongStatusMatchesReality(t *testing.T) { playSituations(t, seedsFrom(25, 300)) }
 
 func seedsFrom(first, count uint64) (seeds []uint64) {
 	for i := range count {
@@ -78,11 +74,9 @@ func (s *situation) run() {
 		s.Fail("apply: %v", err)
 	}
 	s.Within(status.DetectionTime, "the cluster is healthy", func() bool { return s.statusAt(s.hosts[0]).Health == api.OK })
-	s.Sleep(2 * downtimeSlack) // An outage right after the first probes also counts the time before them.
-	began := time.Now()
-	stopWatching := s.watchGroup("g1")
+	s.judgeOnlySafety() // With the failure of one node, there can be three faults.
 
-	for range 1 + s.random.IntN(3) {
+	for range 1 + s.random.IntN(2) {
 		s.causeFault()
 		s.Sleep(time.Duration(s.random.Int64N(int64(3 * time.Second))))
 	}
@@ -92,7 +86,6 @@ func (s *situation) run() {
 
 	s.repairAll()
 	s.compareAll()
-	s.compareDowntime(s.hosts[0], "g1", began, stopWatching())
 }
 
 // compareAll compares the snapshot of every running node with the truth, once that is stable. It reports whether any
@@ -277,13 +270,13 @@ func (s *situation) truthOf(group string) groupTruth {
 	defer s.mu.Unlock()
 	canProbe := func(other *Host) bool {
 		isWitness := s.setup.Witness && other == s.hosts[len(s.hosts)-1]
-		return other != h && !isWitness && !s.down[other] && other.unplugged == 0 && !slices.Contains(s.severed, other)
+		return other != h && !isWitness && !s.down[other] && !other.isUnplugged() && !slices.Contains(s.severed, other)
 	}
 	return groupTruth{
 		probed:     slices.ContainsFunc(s.hosts, canProbe) && !slices.Contains(s.severed, h),
 		holder:     h.Name,
-		unplugged:  h.unplugged > 0,
-		filtered:   h.vipsFiltered > 0,
+		unplugged:  h.isUnplugged(),
+		filtered:   h.filtersVIPs(),
 		severed:    slices.Contains(s.severed, h),
 		serviceOff: h.serviceDown.Load(),
 	}

@@ -117,12 +117,10 @@ func (s *stream) transmit(timeout time.Duration) {
 		n := len(s.out)
 		w.after(delay/2, func() { s.arrive(n) })
 	case s.dialed && waited+timeout > platform.SendTimeout:
-		w.noteRetransmission(s.local.Addr(), s.remote.Addr(), platform.SendTimeout-waited)
 		w.after(platform.SendTimeout-waited, func() { s.fail(syscall.ETIMEDOUT) })
 	case timeout > lastRetransmission:
 		s.fail(syscall.ETIMEDOUT)
 	default:
-		w.noteRetransmission(s.local.Addr(), s.remote.Addr(), timeout)
 		w.after(timeout, func() { s.transmit(2 * timeout) })
 	}
 }

@@ -211,7 +211,7 @@ func TestFailoverWithoutStatus(t *testing.T) {
 			Play(t, setup, func(w *World) {
 				holder := w.Holder("g1")
 				failure.inject(w, holder)
-				w.stays("g1", w.awaitTakeover("g1", holder, failover), time.Second)
+				w.stays("g1", w.awaitTakeover("g1", holder, failoverTime), time.Second)
 			})
 		})
 	}

@@ -15,6 +15,9 @@ import (
 // receiveBuffer is the maximum number of packets that wait for a process.
 const receiveBuffer = 4096
 
+// maxUnfragmented is the longest datagram that fits into an Ethernet frame.
+const maxUnfragmented = 1472
+
 // packets is a UDP socket.
 type packets struct {
 	owner   *process
@@ -117,8 +120,6 @@ func (n *network) send(p packet, to netip.AddrPort) {
 	for range copies {
 		if delay, ok := n.delay(p.from.Addr(), to.Addr()); ok {
 			time.AfterFunc(delay, func() { n.arrive(p, to) })
-		} else if n.isConnected(p.from.Addr(), to.Addr()) {
-			n.world.noteLostDatagram(p.from.Addr(), to.Addr())
 		}
 	}
 }
@@ -126,10 +127,16 @@ func (n *network) send(p packet, to netip.AddrPort) {
 func (n *network) arrive(p packet, to netip.AddrPort) {
 	n.world.mu.Lock()
 	defer n.world.mu.Unlock()
-	if s := n.packets[to]; s != nil && s.accepts(p) && len(s.waiting) < receiveBuffer && s.owner.host.udpBlocked == 0 {
-		s.waiting = append(s.waiting, p)
-		s.changed.Broadcast()
+	s := n.packets[to]
+	if s == nil || !s.accepts(p) || len(s.waiting) >= receiveBuffer || s.owner.host.udpBlocked > 0 {
+		return
 	}
+	isRemote := p.from.Addr() != to.Addr()
+	if len(p.data) > maxUnfragmented && isRemote && s.owner.host.fragmentsBlocked > 0 {
+		return
+	}
+	s.waiting = append(s.waiting, p)
+	s.changed.Broadcast()
 }
 
 // Close implements platform.Packets.

@@ -111,6 +111,7 @@ func TestOnlyTheLeaderHasTheNewestVoters(t *testing.T) {
 	need.Time(t)
 	for seed := range uint64(5) {
 		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed + 1}, func(w *World) {
+			w.judgeOnlySafety()
 			leader, removed, remaining := roles(w)
 			repair := w.BlockTCP(remaining)
 			try(leader, api.RemoveRequest{Node: removed.Name, Force: true})
@@ -291,9 +292,9 @@ func TestVoterThatMissedPromotionsHelpsToElectALeader(t *testing.T) {
 		setVoters(5)
 		leader.PowerOff()
 		voters[1].PowerOff()
-		w.Sleep(2 * failover)
+		w.Sleep(2 * failoverTime)
 		outdated.Start()
-		w.Within(recoveryTime+2*failover, "g1 is served again", func() bool { return w.Holder("g1") != nil })
+		w.Within(recoveryTime+2*failoverTime, "g1 is served again", func() bool { return w.Holder("g1") != nil })
 	})
 }
 
@@ -311,7 +312,7 @@ func TestHandoverDuringAVoterChange(t *testing.T) {
 		w.promote(learner)
 		w.Within(placementTime, "two voters have the change", func() bool { return raft.NewestConfig() != before })
 		holder.Stop()
-		w.HeldWithin(failover)
+		w.HeldWithin(failoverTime)
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // farFailover is the limit for a failover that needs a witness 100 ms away.
-const farFailover = failover + 200*time.Millisecond
+var farFailover = failoverTime + 200*time.Millisecond
 
 // startAndSettle starts a host, and waits until its startup wait is over and the cluster tolerates a failure again.
 func (w *World) startAndSettle(h *Host) {
@@ -96,6 +96,7 @@ func TestHostCatchesUpFromWitness(t *testing.T) {
 // The standby dies at the moment when the witness boots. The holder gets its group back after the startup wait.
 func TestStandbyDiesWhileWitnessBoots(t *testing.T) {
 	farWitness(t, func(w *World, _, _, witness *Host) {
+		w.judgeOnlySafety()
 		w.startAndSettle(witness)
 		for range 3 {
 			leader := w.awaitLeader(witness)
@@ -131,6 +132,7 @@ func TestFailedCheckAcrossACutLink(t *testing.T) {
 	for _, weight := range []int{0, -20} {
 		t.Run(fmt.Sprint("weight ", weight), func(t *testing.T) {
 			Play(t, pairWithWitness, func(w *World) {
+				w.expect(failedCheck, failover)
 				holder, standby := useServiceCheck(w, func(g *state.Group) {
 					g.Checks[0].Weight = weight
 					g.Preempt = weight != 0
@@ -138,7 +140,7 @@ func TestFailedCheckAcrossACutLink(t *testing.T) {
 				w.CutPath(holder, standby)
 				w.Sleep(recoveryTime + 600*time.Millisecond) // until just after a run of the check
 				holder.SetService(false)
-				w.awaitHolder("g1", standby, ServiceCheck().Interval+failover+state.LAN.Renew)
+				w.awaitHolder("g1", standby, ServiceCheck().Interval+failoverTime+state.LAN.Renew)
 				w.stays("g1", standby, 10*time.Second)
 			})
 		})

@@ -16,7 +16,6 @@ import (
 
 	"vipd/cluster/core"
 	"vipd/cluster/core/membership"
-	"vipd/cluster/core/state"
 )
 
 // World is a set of simulated hosts in a network.
@@ -38,16 +37,13 @@ type World struct {
 	finalDisks  []image // valid when the world has ended
 	over        bool    // no daemon may be started any more
 
-	history faultHistory
-	groups  map[netip.Addr]*groupHistory
-	stats   availabilityStats
-	// blackout hides all addresses from clients, and blindProbes hides failed switch ports from the daemons, as a defect
-	// would. Only the tests of the availability check set them.
-	blackout, blindProbes bool
+	vips    []netip.Addr // those of the setup
+	orders  *orders
+	clients []*client
+	primary *Host // has the role that the page /primary tests
+	log     logHistory
 
-	lostVoterChange bool // a rollback has lost a change of the voters, which has ended the availability check
-
-	safetyOnly  bool                                 // availability is not judged
+	expected    []row                                // what a scenario's outages may cost; nil if only safety is judged
 	hijacked    chan struct{}                        // is closed by Hijack
 	attack      func(context.Context, core.Services) // replaces the control tier once hijacked is closed
 	hijackEnded atomic.Bool
@@ -99,8 +95,15 @@ func run(t *testing.T, s Setup, scenario func(*World)) *World {
 		}
 		w.Settle()
 		time.Sleep(2 * time.Second) // the last host may still get a group, and successors wait for one lease
-		w.startAvailabilityCheck()
+		w.startClients()
+		w.expect(failover)
 		scenario(w)
+		if w.expected == nil {
+			return
+		}
+		if complaints := w.judgeEachOutage(w.expected); len(complaints) > 0 {
+			w.Fail("%s", strings.Join(complaints, "\n"))
+		}
 	})
 }
 
@@ -123,11 +126,7 @@ func newWorld(s Setup, root string) *World {
 		began:    time.Now(),
 		hijacked: make(chan struct{}),
 		maxLease: defaultMaxLease,
-		history: faultHistory{
-			cutAt: linkTimes{}, retransmitsAt: linkTimes{},
-			voterExcuses: map[*Host]excuse{}, leaseExcuses: map[*Host]excuse{},
-		},
-		groups: map[netip.Addr]*groupHistory{},
+		orders:   newOrders(s),
 	}
 	w.journal = newJournal(w, root)
 	w.network = newNetwork(w, s.Seed)
@@ -136,6 +135,7 @@ func newWorld(s Setup, root string) *World {
 		w.hosts = append(w.hosts, &Host{
 			Name:          name,
 			world:         w,
+			ports:         healthyPorts(),
 			ip:            netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}),
 			on:            true,
 			disk:          newDisk(w, filepath.Join(root, name)),
@@ -147,7 +147,13 @@ func newWorld(s Setup, root string) *World {
 			hardware:   driftingClock{rate: 1, at: int64(i+1) * int64(time.Hour), since: w.began},
 			kernelTime: driftingClock{rate: 1, at: int64(i+1) * int64(time.Minute), since: w.began},
 		})
+		w.network.hosts[w.hosts[i].ip] = w.hosts[i]
 	}
+	for _, g := range s.specification().Groups {
+		w.vips = append(w.vips, g.IPs()...)
+	}
+	w.primary = w.hosts[0]
+	w.installServiceScripts()
 	return w
 }
 
@@ -220,6 +226,17 @@ func (w *World) sleepUpTo(limit time.Duration) {
 // note adds an event to the journal.
 func (w *World) note(format string, args ...any) { w.journal.add(fmt.Sprintf(format, args...)) }
 
+// fault applies a change that begins or ends a fault, and notes it in the journal.
+func (w *World) fault(change func(), format string, args ...any) {
+	w.note(format, args...)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.followCommits()
+	w.observe()
+	change()
+	w.observe()
+}
+
 // Fail ends the scenario as failed.
 func (w *World) Fail(format string, args ...any) {
 	w.mu.Lock()
@@ -239,31 +256,7 @@ func (w *World) fail(format string, args ...any) {
 }
 
 // addresses returns the groups' addresses in order.
-func (w *World) addresses() []netip.Addr {
-	var all []netip.Addr
-	for i := range w.setup.Groups {
-		all = append(all, addressOf(i))
-	}
-	return all
-}
-
-// addressOf returns the address of the group with the given index. Group g1 has index 0.
-func addressOf(group int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 1, byte(group + 1)}) }
-
-// formedPriority is the initial priority of the groups.
-const formedPriority = 100
-
-// groupsOf returns the initial specification of a setup.
-func groupsOf(s Setup) []state.Group {
-	var groups []state.Group
-	for i := range s.Groups {
-		groups = append(groups, state.Group{
-			Name: fmt.Sprintf("g%d", i+1), Interface: "eth0", Priority: formedPriority,
-			Addresses: []state.Address{{Prefix: netip.PrefixFrom(addressOf(i), 24), Interface: "eth0"}},
-		})
-	}
-	return groups
-}
+func (w *World) addresses() []netip.Addr { return w.vips }
 
 // hostName returns the name of the host with an index: a to z, and then n27, n28 and so on.
 func hostName(i int) string {

@@ -1,0 +1,219 @@
+package world
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"vipd/e2e/need"
+)
+
+// A victim is the part that the node which an event hits plays for the group g1.
+type victim string
+
+const (
+	theHolder      victim = "holder"
+	leadingHolder  victim = "leading holder"
+	theStandby     victim = "standby"
+	leadingStandby victim = "leading standby"
+	lastNode       victim = "witness or last node"
+)
+
+// strike is an event that hits a victim.
+type strike struct {
+	everydayEvent
+	victim victim
+	lasts  time.Duration
+}
+
+func (s strike) String() string { return fmt.Sprintf("%s: %s for %v", s.victim, s.name, s.lasts) }
+
+// strikes returns every way in which an event can hit the setup.
+func (s everydaySetup) strikes() (all []strike) {
+	for _, e := range s.events() {
+		victims := []victim{theHolder, leadingHolder, theStandby, leadingStandby}
+		switch {
+		case e.hits == everyone:
+			victims = victims[:2]
+		case s.Hosts > 2 && (e.hits == anyNode || !s.Witness):
+			victims = append(victims, lastNode)
+		}
+		for _, v := range victims {
+			all = append(all, strike{e, v, statusDelay + 5*time.Second})
+		}
+	}
+	return all
+}
+
+// `make test` crosses the most common setup with every event. Each other setup meets the common events, and this fraction of the
+// rest.
+const sampledOneIn = 20
+
+// Each everyday event costs clients no more than the table says, status tells the truth about it, and the cluster recovers
+// completely.
+func TestEverydayEvents(t *testing.T) {
+	need.Time(t)
+	playSingleEvents(t, isSampled)
+}
+
+func TestLongEverydayEvents(t *testing.T) {
+	need.Time(t)
+	if playSingleEvents(t, func(everydaySetup, strike) bool { return true }) {
+		checkKnownFailuresRemain(t)
+	}
+}
+
+// isSampled depends only on names, so that a new setup or event does not change which others are played.
+func isSampled(setup everydaySetup, s strike) bool {
+	isCommon := s.isCommon && (s.victim == leadingHolder || s.victim == theStandby)
+	return setup.name == everydaySetups[0].name || isCommon || crc32.ChecksumIEEE([]byte(setup.name+s.String()))%sampledOneIn == 0
+}
+
+// playSingleEvents reports whether it has played every selected trial, which the flag -run can prevent.
+func playSingleEvents(t *testing.T, isSelected func(everydaySetup, strike) bool) (isComplete bool) {
+	isComplete = true
+	for _, setup := range everydaySetups {
+		for _, s := range setup.strikes() {
+			if isSelected(setup, s) && !(trial{setup, []strike{s}}).play(t, *seedFlag) {
+				isComplete = false
+			}
+		}
+	}
+	return isComplete
+}
+
+// Two events that overlap cost no more than their sum. Unlike single events, they also vary in length.
+func TestPairsOfEvents(t *testing.T)     { playPairs(t, seedsFrom(1, 40)) }
+func TestLongPairsOfEvents(t *testing.T) { playPairs(t, seedsFrom(41, 600)) }
+
+func playPairs(t *testing.T, seeds []uint64) {
+	need.Time(t)
+	for seed := range searchSeeds(seeds) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		setup := draw(random, everydaySetups)
+		first, second := draw(random, setup.strikes()), draw(random, setup.faults())
+		first.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, first.lasts})
+		second.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, second.lasts, time.Minute})
+		trial{setup, []strike{first, second}}.play(t, seed)
+	}
+}
+
+// faults returns the strikes that need no operator.
+func (s everydaySetup) faults() []strike {
+	return slices.DeleteFunc(s.strikes(), func(s strike) bool { return s.isCommand })
+}
+
+func draw[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }
+
+// trial is a run in which strikes begin one after another, each when the previous one has lasted its time. They end in the
+// opposite order.
+type trial struct {
+	setup   everydaySetup
+	strikes []strike
+}
+
+func (tr trial) String() string {
+	parts := []string{tr.setup.name}
+	for _, s := range tr.strikes {
+		parts = append(parts, s.String())
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (tr trial) play(t *testing.T, seed uint64) (wasPlayed bool) {
+	t.Run(tr.String(), func(t *testing.T) {
+		wasPlayed = true
+		replay := labelWithReplay(t.Name(), seed)
+		setup := tr.setup.Setup
+		setup.Seed = seed + uint64(crc32.ChecksumIEEE([]byte(tr.String())))
+		run(t, setup, tr.run).report(t, replay)
+	})
+	return wasPlayed
+}
+
+func (tr trial) run(w *World) {
+	w.judgeOnlySafety() // The totals are stricter than the rule for each outage.
+	victims := tr.setup.prepare(w, tr.strikes[0].victim)
+	atRest := w.judgeHealth()
+	began := time.Now()
+	w.startClients()
+	w.Sleep(historyResolution) // The history may date an outage that much too early.
+
+	var rows []row
+	var ends []func()
+	for _, s := range tr.strikes {
+		rows = append(rows, s.row)
+		ends = append(ends, s.begin(w, victims[s.victim]))
+		w.Sleep(s.lasts)
+	}
+	if tr.strikes[len(tr.strikes)-1].lasts > statusDelay {
+		w.complain(tr, w.judgeStatus())
+	}
+	for _, end := range slices.Backward(ends) {
+		end()
+	}
+
+	w.complain(tr, w.awaitRecovery(atRest))
+	w.Sleep(historyResolution) // The last move has to be recorded, and must be the last one.
+	w.complain(tr, w.judgeTotals(rows))
+	if len(tr.strikes) == 1 { // Two events can leave the cluster without a leader, so that a move is over before it is recorded.
+		w.complain(tr, w.judgeHistory(began))
+	}
+}
+
+// prepare brings a cluster that has just booted to rest, with the leader where the first victim needs it. It returns the node of
+// each victim.
+func (s everydaySetup) prepare(w *World, first victim) map[victim]*Host {
+	if s.profile != nil {
+		setProfile(w, w.awaitLeader(), *s.profile)
+	}
+	w.Sleep(5*time.Second + rand.N(time.Second))
+	w.Settle()
+	holder := w.Holder("g1")
+	standby := w.Hosts(holder)[0]
+	leader := holder
+	if first == theHolder || first == leadingStandby {
+		leader = standby
+	}
+	if current := w.awaitLeader(); current != leader {
+		// A learner cannot lead. The trial then has a victim that does not.
+		_ = current.Node().RunningMember().Raft.Transfer(context.Background(), leader.Name)
+		w.Sleep(placementTime)
+	}
+	last := w.Hosts(holder, standby)
+	victims := map[victim]*Host{theHolder: holder, leadingHolder: holder, theStandby: standby, leadingStandby: standby}
+	if len(last) > 0 {
+		victims[lastNode] = last[len(last)-1]
+	}
+	return victims
+}
+
+// awaitRecovery waits until the cluster is as healthy as it was at rest. It returns what is still wrong if that takes too long.
+func (w *World) awaitRecovery(atRest []string) []string {
+	for deadline := time.Now().Add(recoveryDelay + damping); ; w.Sleep(time.Second) {
+		left := slices.DeleteFunc(w.judgeHealth(), func(complaint string) bool { return slices.Contains(atRest, complaint) })
+		if len(left) == 0 || time.Now().After(deadline) {
+			return left
+		}
+	}
+}
+
+// A cluster to which nothing has happened is healthy, so the trials have something to return to.
+func TestEverydaySetupsAreHealthy(t *testing.T) {
+	for _, setup := range everydaySetups {
+		t.Run(setup.name, func(t *testing.T) {
+			Play(t, setup.Setup, func(w *World) {
+				setup.prepare(w, theHolder)
+				// A pair warns that it has no witness, and only the primary can hold a group with a role check.
+				if complaints := w.judgeHealth(); (len(complaints) > 0) != (setup.Hosts == 2 || setup.uses("about: role")) {
+					w.Fail("the complaints are %q", complaints)
+				}
+			})
+		})
+	}
+}

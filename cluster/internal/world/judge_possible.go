@@ -1,0 +1,82 @@
+package world
+
+import (
+	"slices"
+
+	"vipd/cluster/core/state"
+)
+
+// This file says what is possible in the world, from the state of its machines, cables and services and from the operator's
+// orders. It reads nothing from inside a daemon. All functions need the world's mu.
+
+// couldHold reports whether a correct vipd could serve a group's clients from this host.
+func (h *Host) couldHold(g *state.Group) bool {
+	o := h.world.orders
+	isAllowed := g.Allows(&state.Node{Name: h.Name}) && !h.isWitness() && !o.drained[h.Name]
+	return isAllowed && h.runsVipd() && h.couldServe(g) && (g.FallsBack() || h.reachesQuorum(g))
+}
+
+// couldSucceed is like couldHold, for the case that the holder crashes. A service with roles then makes the host its primary.
+func (h *Host) couldSucceed(g *state.Group) bool {
+	defer func(primary *Host) { h.world.primary = primary }(h.world.primary)
+	h.world.primary = h
+	return h.couldHold(g)
+}
+
+// couldServe reports whether clients would be served if the host had the addresses of a group and of its `together` set.
+func (h *Host) couldServe(g *state.Group) bool {
+	return !slices.ContainsFunc(h.world.orders.setOf(g), func(member *state.Group) bool { return !h.worksFor(member) })
+}
+
+// worksFor reports whether the ports and the service of a group work on the host.
+func (h *Host) worksFor(g *state.Group) bool {
+	isCutOff := func(a state.Address) bool { return !h.ports[a.Interface].carriesVIPs() }
+	return !slices.ContainsFunc(g.Addresses, isCutOff) && h.providesService(g)
+}
+
+// providesService reports whether the host has what a group's checks test. A group without checks has no service.
+func (h *Host) providesService(g *state.Group) bool {
+	return !slices.ContainsFunc(g.Checks, func(use state.CheckUse) bool {
+		switch h.world.orders.checks[use.Name].About {
+		case state.AboutOutside:
+			return h.uplinkDown > 0
+		case state.AboutRole:
+			return h.serviceDown.Load() || h.world.primary != h
+		}
+		return h.serviceDown.Load()
+	})
+}
+
+// hasBadCable reports whether the host loses frames on a network that a group's set uses.
+func (h *Host) hasBadCable(g *state.Group) bool {
+	isLossy := func(a state.Address) bool { return h.ports[a.Interface].loss > 0 }
+	return slices.ContainsFunc(h.world.orders.setOf(g), func(g *state.Group) bool { return slices.ContainsFunc(g.Addresses, isLossy) })
+}
+
+func (h *Host) runsVipd() bool {
+	return h.process != nil && !h.process.stopped && !h.world.orders.removed[h.Name]
+}
+
+// isMissing reports whether the host is a member whose daemon does not run.
+func (h *Host) isMissing() bool { return !h.runsVipd() && !h.world.orders.removed[h.Name] }
+
+// reachesQuorum reports whether the host exchanges datagrams with a majority of the members, on the cluster's network or on that
+// of a group. Such a majority contains one of the voters, whichever those are by default.
+func (h *Host) reachesQuorum(g *state.Group) bool {
+	w := h.world
+	members, reached := 0, 0
+	for _, peer := range w.hosts {
+		if w.orders.removed[peer.Name] {
+			continue
+		}
+		members++
+		connects := func(network string) bool {
+			return w.network.connects(network, h, peer) && w.network.connects(network, peer, h)
+		}
+		isConnected := connects(w.setup.clusterNetwork()) || (!peer.isWitness() && connects(g.Interface))
+		if peer.runsVipd() && !peer.isRestored && isConnected && h.udpBlocked+peer.udpBlocked == 0 {
+			reached++
+		}
+	}
+	return 2*reached > members
+}

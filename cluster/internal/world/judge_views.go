@@ -1,0 +1,166 @@
+package world
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/core/state"
+	"vipd/cluster/status/overview"
+)
+
+// This file compares what vipd tells an operator with what clients get. It sends the requests that vipctl would.
+
+const (
+	// statusDelay is how long status may lag behind the world.
+	statusDelay = 10 * time.Second
+	// recoveryDelay is how long after a repair the cluster may differ from a healthy one, in addition to the groups' damping.
+	recoveryDelay = 15 * time.Second
+	// historyResolution is by how much the history may overstate an outage, because probes are a few seconds apart.
+	historyResolution = 4 * time.Second
+)
+
+// judgeStatus compares the status of every node that has a quorum with a world that has not changed for statusDelay.
+func (w *World) judgeStatus() (complaints []string) {
+	for _, h := range w.hosts {
+		if !h.isResponsive() {
+			continue
+		}
+		status, err := call(h, api.StatusRequest{})
+		if err != nil {
+			return append(complaints, fmt.Sprintf("status on %s: %v", h.Name, err))
+		}
+		w.mu.Lock()
+		for _, g := range status.Groups {
+			if lie := w.lieAbout(g, status); lie != "" {
+				complaints = append(complaints, fmt.Sprintf("%s says that %s is %s on %q, and %q, but %s",
+					h.Name, g.Name, g.State, g.Holder, status.Summary, lie))
+			}
+		}
+		w.mu.Unlock()
+	}
+	return complaints
+}
+
+// lieAbout returns the truth that a status contradicts for one group, if any. The caller holds mu.
+func (w *World) lieAbout(g api.GroupStatus, status api.Status) string {
+	clients := slices.DeleteFunc(slices.Clone(w.clients), func(c *client) bool { return c.group != g.Name })
+	if len(clients) == 0 {
+		return ""
+	}
+	c, ordered := clients[0], w.orders.groups[g.Name]
+	isServed := !slices.ContainsFunc(clients, func(c *client) bool { return c.isDown })
+	// A broken service or a filter for the VIP can only show on a host that has held the group.
+	isStandby := func(h *Host) bool {
+		isUntried := !slices.Contains(c.holders, h) && h.runsVipd() && (h.filtersVIPs() || h.serviceDown.Load())
+		return h != c.holder() && (h.couldSucceed(ordered) || isUntried)
+	}
+	claimsTolerance := status.FaultTolerance != nil && status.FaultTolerance.Nodes > 0
+	switch {
+	case !isServed && (g.State == api.GroupServing || status.Health == api.OK || claimsTolerance):
+		return "clients are not served"
+	case !status.Quorum || g.State == api.GroupUnknown:
+		return ""
+	case isServed && !g.State.Up():
+		return "clients are served"
+	case isServed && g.Holder != c.holder().Name:
+		return c.holder().Name + " holds it"
+	case (g.Standbys > 0 || claimsTolerance) && !slices.ContainsFunc(w.hosts, isStandby):
+		return "no host could take over"
+	case status.Health == api.OK && slices.ContainsFunc(w.hosts, (*Host).isMissing):
+		return "a node is down"
+	}
+	return ""
+}
+
+// judgeHealth lists everything in which the cluster differs from a healthy one.
+func (w *World) judgeHealth() (complaints []string) {
+	complain := func(format string, args ...any) { complaints = append(complaints, fmt.Sprintf(format, args...)) }
+	for _, h := range w.hosts {
+		status, err := call(h, api.StatusRequest{})
+		if err != nil || (status.Health != api.OK && len(status.Conditions) == 0) {
+			complain("the status on %s is %q: %v", h.Name, status.Health, err)
+		}
+		for _, c := range status.Conditions.Unfolded() {
+			if status.Health != api.OK {
+				complain("%s reports %s for %q", h.Name, c.Code, c.Subject)
+			}
+		}
+	}
+	for _, h := range w.fullNodes() {
+		if _, err := call(h, api.DrainRequest{Node: h.Name, On: true, DryRun: true}); err != nil {
+			complain("%s cannot be drained", h.Name)
+		}
+	}
+	if _, err := call(w.hosts[0], api.DrillPlanRequest{Group: w.clients[0].group}); err != nil {
+		complain("a drill is refused")
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, c := range w.clients {
+		g := w.orders.groups[c.group]
+		isPreferred := func(h *Host) bool { return h.couldHold(g) && g.PriorityOn(h.Name) > g.PriorityOn(c.holder().Name) }
+		if c.isDown {
+			complain("%s is down", c)
+		} else if g.Preempt && g.Apart.Set == "" && slices.ContainsFunc(w.hosts, isPreferred) {
+			complain("%s is on %s, which is not the preferred host", c, c.holder().Name)
+		}
+	}
+	return complaints
+}
+
+// judgeHistory compares the history since a time with the moves and outages that the clients have seen.
+func (w *World) judgeHistory(since time.Time) (complaints []string) {
+	at := w.hosts[0]
+	histories := overview.GroupHistories(mustCall(at, api.StatusRequest{}).Groups, eventsAt(at, since), since, time.Now())
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, history := range histories {
+		if i := slices.IndexFunc(w.clients, func(c *client) bool { return c.group == history.Name }); i >= 0 {
+			complaints = append(complaints, w.clients[i].compare(history)...)
+		}
+	}
+	return complaints
+}
+
+func (c *client) compare(history overview.GroupHistory) (complaints []string) {
+	var holders []*Host
+	for _, tenure := range history.Tenures {
+		holders = append(holders, c.holder().world.Host(tenure.Node))
+	}
+	if holders = slices.Compact(holders); !slices.Equal(holders, c.holders) {
+		complaints = append(complaints, fmt.Sprintf("%s was held by %s, but the history has %s", c, names(c.holders), names(holders)))
+	}
+
+	var actual, recorded time.Duration
+	isUnknown := false
+	for _, o := range c.outages {
+		// Nothing can notice a short outage of a host that keeps the address.
+		if o.wasUnheld || o.to.Sub(o.from) > statusDelay {
+			actual += o.to.Sub(o.from)
+		}
+	}
+	for _, r := range history.Outages {
+		recorded += r.Duration()
+		isUnknown = isUnknown || r.StartUnknown
+		if r.StartUnknown {
+			r.From = r.To.Add(-historyResolution)
+		}
+		var overlap time.Duration
+		for _, o := range c.outages {
+			if !o.from.After(r.To) && !o.to.Before(r.From) {
+				overlap += o.to.Sub(o.from)
+			}
+		}
+		isMove := r.Event != nil && r.Event.Kind == state.EventHolder
+		if (overlap == 0 && !isMove) || r.Duration() > overlap+historyResolution {
+			complaints = append(complaints, fmt.Sprintf("%s was down for %v, but the history has %v", c, overlap, r.Duration()))
+		}
+	}
+	if recorded < actual-2*observeInterval && !isUnknown {
+		complaints = append(complaints, fmt.Sprintf("%s was down for %v, but the history has only %v", c, actual, recorded))
+	}
+	return complaints
+}
