@@ -456,6 +456,26 @@ func TestServiceChecks(t *testing.T) {
 	}
 }
 
+// A host that is cut off cannot reach the service, whatever the holder does.
+func TestClientWithoutALinkDoesNotCount(t *testing.T) {
+	f := newFixture(t, "w")
+	f.withServiceCheck()
+	f.report("b").Checks["site"] = check.Status{State: check.Failing, Holder: "a", AsClient: true}
+	f.report("b").Interfaces["eth0"] = "it has no carrier"
+	if state := Take(f.input()).Groups[0].State; !state.Up() {
+		t.Errorf("web is %s", state)
+	}
+}
+
+// The history's downtime is an upper bound, so a failure began no later than the report about it says, however old that report is.
+func TestLastSuccessIncludesTheAgeOfTheReport(t *testing.T) {
+	f := newFixture(t, "b")
+	f.report("a").Checks["nginx"] = check.Status{State: check.Failing, FailingFor: 2 * time.Second}
+	f.Peers["a"] = Peer{Report: f.report("a"), ReportIsCurrent: true, ReportAge: time.Second}
+	since, _ := ServicesOf(f.input()).SinceLastSuccess("web", "a")
+	clustertest.Diff(t, "time since the last success", 3*time.Second, since)
+}
+
 // A replica that responds is a standby, and one that does not is a fault.
 func TestRoleCheckWithoutResponse(t *testing.T) {
 	for noResponse, want := range map[bool]int{false: 1, true: 0} {

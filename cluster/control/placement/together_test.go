@@ -45,6 +45,9 @@ func TestTogether(t *testing.T) {
 				withHealth("n1", unable("b")),
 			"a>n2 n1's interface eth1 is down (for b in the same `together` set)\n" +
 				"b>n2 n1's interface eth1 is down (for b in the same `together` set)"},
+		{"one refused group moves the whole set",
+			newCluster(2).group("db", "n1", together("s", 110, 90)).group("web", "n1", together("s", 110, 90)).withHealth("n1", refused),
+			"db>n2 IPv6 is off on its interface eth0 on n1\nweb>n2 IPv6 is off on its interface eth0 on n1"},
 		{"no node can hold the whole set",
 			newCluster(1).group("a", "n1", together("s")).group("b", "n1", together("s")).withHealth("n1", unable("b")),
 			"a> n1's interface eth1 is down (for b in the same `together` set), and no other node is eligible\n" +

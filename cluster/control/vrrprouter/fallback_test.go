@@ -43,15 +43,7 @@ func TestFallbackPermitsOnlyItsOwnGroups(t *testing.T) {
 			s := newScene(t, clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(web, db)))
 			s.receive("a", healthy)
 			gate := lease.NewGate(s, lease.NoFence(), platform.NoAlarms(), s.opts.Log)
-			f := NewFallback(FallbackOptions{
-				Self:         state.Identity{Node: "a", DataDirID: "i-a"},
-				Log:          s.opts.Log,
-				Replica:      s.opts.Replica,
-				Health:       s.opts.Health,
-				Gate:         lease.Fallback{Clock: s, Gate: gate, View: s.opts.Replica.View, Status: func() lease.Status { return lease.Status{} }},
-				Lease:        s,
-				LeaseChanged: new(loop.Topic),
-			})
+			f := s.fallbackWith(gate)
 			ips := []netip.Addr{web.IPs()[0], db.IPs()[0]}
 			gate.SetDeadline(s.now.Add(time.Millisecond))
 			gate.Grant([]promise.Acquire{{Address: ips[0]}, {Address: ips[1]}})
@@ -68,14 +60,46 @@ func TestFallbackPermitsOnlyItsOwnGroups(t *testing.T) {
 	}
 }
 
+// The gate wakes the reconciler, which calls Step. A step that follows another at once must therefore leave the gate alone.
+func TestFallbackDoesNotSpin(t *testing.T) {
+	s := newScene(t, clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(fallbackGroup())))
+	s.receive("a", healthy)
+	gate := lease.NewGate(s, lease.NoFence(), platform.NoAlarms(), s.opts.Log)
+	f := s.fallbackWith(gate)
+	s.expiredFor = -time.Millisecond
+	f.Step()
+	gate.Pass(s.opts.Replica.View().Groups["web"].IPs())
+	gate.Shut()
+	s.now = s.now.Add(state.LAN.Renew)
+	changed := loop.Subscribe(&gate.Changed)
+
+	f.Step()
+	clustertest.Diff(t, "woken to reopen the fence", true, loop.Woken(changed))
+	f.Step()
+	clustertest.Diff(t, "woken again", false, loop.Woken(changed))
+}
+
+func (s *scene) fallbackWith(gate *lease.Gate) *Fallback {
+	return NewFallback(FallbackOptions{
+		Self:         state.Identity{Node: "a", DataDirID: "i-a"},
+		Log:          s.opts.Log,
+		Replica:      s.opts.Replica,
+		Health:       s.opts.Health,
+		Gate:         lease.Fallback{Clock: s, Gate: gate, View: s.opts.Replica.View, Status: func() lease.Status { return lease.Status{} }},
+		Lease:        s,
+		LeaseChanged: new(loop.Topic),
+	})
+}
+
 func TestEligibleGroups(t *testing.T) {
 	for name, change := range map[string]func(*state.Node, *state.Group, *health.Report){
-		"a healthy node":  func(*state.Node, *state.Group, *health.Report) {},
-		"a witness":       func(n *state.Node, _ *state.Group, _ *health.Report) { n.Wanted = state.Witness },
-		"a drained node":  func(n *state.Node, _ *state.Group, _ *health.Report) { n.Drained = true },
-		"a leaving node":  func(n *state.Node, _ *state.Group, _ *health.Report) { n.Leaving = true },
-		"a stopping node": func(_ *state.Node, _ *state.Group, r *health.Report) { r.Unfit = "it is stopping" },
-		"another group":   func(_ *state.Node, g *state.Group, _ *health.Report) { g.OnQuorumLoss = "" },
+		"a healthy node":             func(*state.Node, *state.Group, *health.Report) {},
+		"a witness":                  func(n *state.Node, _ *state.Group, _ *health.Report) { n.Wanted = state.Witness },
+		"a drained node":             func(n *state.Node, _ *state.Group, _ *health.Report) { n.Drained = true },
+		"a leaving node":             func(n *state.Node, _ *state.Group, _ *health.Report) { n.Leaving = true },
+		"a stopping node":            func(_ *state.Node, _ *state.Group, r *health.Report) { r.Unfit = "it is stopping" },
+		"no report on the interface": func(_ *state.Node, _ *state.Group, r *health.Report) { r.Interfaces = nil },
+		"another group":              func(_ *state.Node, g *state.Group, _ *health.Report) { g.OnQuorumLoss = "" },
 	} {
 		view := clustertest.ClusterOf(t, "a")
 		g := fallbackGroup()

@@ -84,6 +84,23 @@ func TestServiceCheckCountsOnlyOnTheHolder(t *testing.T) {
 	})
 }
 
+// An operator who has corrected a wrong check need not clear the failures that it has caused.
+func TestReplacedServiceCheckEndsItsVerdict(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		a := w.Host("a")
+		w.judgeOnlySafety()
+		w.Sleep(time.Minute) // until the start period is over
+		a.FailOneRequest()
+		w.Within(statusDelay, "status names the failure", func() bool { return warns(a, condition.ServiceFailed, "") })
+
+		corrected := w.setup.specification()
+		corrected.Checks[0].Name = "corrected"
+		corrected.Groups[0].Checks[0].Name = "corrected"
+		mustCall(a, corrected)
+		w.Within(time.Second, "the failure is forgotten", func() bool { return !warns(a, condition.ServiceFailed, "") })
+	})
+}
+
 func TestFailedServiceCheckNeedsNoCommit(t *testing.T) {
 	for name, preventCommits := range withoutCommits {
 		t.Run(name, func(t *testing.T) {
