@@ -116,10 +116,10 @@ SEARCH := ^Test(RandomFaults|InterruptedCommands|AdversaryWithRandomFaults|Predi
 test-world: test-scenarios test-schedules
 
 test-scenarios: simulator
-	$(SIMULATE) -test.skip '^TestLong|$(SEARCH)'
+	$(SIMULATE) -test.skip '^TestLong|^TestEveryday|$(SEARCH)'
 
 test-schedules: simulator
-	$(SIMULATE) -test.run '$(SEARCH)'
+	$(SIMULATE) -test.run '^TestEveryday|$(SEARCH)'
 
 # Scenarios mostly wait, so several run in parallel. Real-time priority keeps the daemons and probes on schedule.
 # Each probe needs a fifth of a core, so more scenarios would starve keepalived and the kernel on a 2-core machine.

@@ -132,7 +132,7 @@ func (s everydaySetup) serviceEvents() (events []everydayEvent) {
 			everydayEvent{name: "service fails everywhere", row: failedCheck, hits: everyone, begin: func(w *World, _ *Host) func() {
 				return failService(w.hosts...)
 			}},
-			everydayEvent{name: "one request fails", row: plannedMove, hits: anyHost, begin: func(w *World, h *Host) func() {
+			everydayEvent{name: "one request fails", row: failedCheck, hits: anyHost, begin: func(w *World, h *Host) func() {
 				w.disturb(h)
 				h.FailOneRequest()
 				return nothing

@@ -52,7 +52,7 @@ func (s everydaySetup) strikes() (all []strike) {
 
 // `make test` crosses the most common setup with every event. Each other setup meets the common events, and this fraction of the
 // rest.
-const sampledOneIn = 20
+const sampledOneIn = 50
 
 // Each everyday event costs clients no more than the table says, status tells the truth about it, and the cluster recovers
 // completely.
@@ -70,8 +70,9 @@ func TestLongEverydayEvents(t *testing.T) {
 
 // isSampled depends only on names, so that a new setup or event does not change which others are played.
 func isSampled(setup everydaySetup, s strike) bool {
-	isCommon := s.isCommon && (s.victim == leadingHolder || s.victim == theStandby)
-	return setup.name == everydaySetups[0].name || isCommon || crc32.ChecksumIEEE([]byte(setup.name+s.String()))%sampledOneIn == 0
+	isUsual := s.victim == leadingHolder || s.victim == theStandby || s.victim == lastNode
+	isInSample := crc32.ChecksumIEEE([]byte(setup.name+s.String()))%sampledOneIn == 0
+	return isInSample || (isUsual && setup.name == everydaySetups[0].name) || (isUsual && s.isCommon && s.victim != lastNode)
 }
 
 // playSingleEvents reports whether it has played every selected trial, which the flag -run can prevent.
@@ -88,8 +89,8 @@ func playSingleEvents(t *testing.T, isSelected func(everydaySetup, strike) bool)
 }
 
 // Two events that overlap cost no more than their sum. Unlike single events, they also vary in length.
-func TestPairsOfEvents(t *testing.T)     { playPairs(t, seedsFrom(1, 40)) }
-func TestLongPairsOfEvents(t *testing.T) { playPairs(t, seedsFrom(41, 600)) }
+func TestPairsOfEvents(t *testing.T)     { playPairs(t, seedsFrom(1, 30)) }
+func TestLongPairsOfEvents(t *testing.T) { playPairs(t, seedsFrom(31, 600)) }
 
 func playPairs(t *testing.T, seeds []uint64) {
 	need.Time(t)

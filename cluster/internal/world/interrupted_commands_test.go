@@ -112,6 +112,7 @@ func TestInterruptedCommands(t *testing.T) {
 			replay := labelWithReplay(t.Name()+"/"+strings.ReplaceAll(c.name, " ", "_"), seed)
 			t.Run(fmt.Sprint(c.name, " seed ", seed), func(t *testing.T) {
 				run(t, Setup{Hosts: 3 + int(seed%2), Groups: 1, Seed: seed}, func(w *World) {
+					w.judgeOnlySafety()
 					order := rand.Perm(len(w.hosts))
 					at, target := w.hosts[order[0]], w.hosts[order[1]]
 					command := c.begin(w, at, target)

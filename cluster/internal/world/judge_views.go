@@ -90,7 +90,7 @@ func (w *World) judgeHealth() (complaints []string) {
 	}
 	for _, h := range w.fullNodes() {
 		if _, err := call(h, api.DrainRequest{Node: h.Name, On: true, DryRun: true}); err != nil {
-			complain("%s cannot be drained", h.Name)
+			complain("a host cannot be drained")
 		}
 	}
 	if _, err := call(w.hosts[0], api.DrillPlanRequest{Group: w.clients[0].group}); err != nil {

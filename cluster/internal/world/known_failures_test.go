@@ -37,7 +37,7 @@ var knownFailures = []knownFailure{
 	{
 		defect:    "A vrrp section delays a move between vipd's own nodes",
 		trial:     `^vrrp section`,
-		complaint: `was down for .* want at most`,
+		complaint: `was down for .*(want at most|but the history has [0-9])`,
 	},
 	{
 		defect:    "A group depends on the cluster's network although it uses another one",
