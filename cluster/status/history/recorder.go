@@ -237,7 +237,7 @@ func handedOverBy(view *state.State, group string) string {
 // downtime returns an upper bound on the length of an outage, or zero if none is known. t is the takeover that ended
 // it, or zero.
 func downtime(view *state.State, ended outage, t serving.Takeover) time.Duration {
-	if ended.after.holder == "" {
+	if ended.after.holder == "" || t.After.Why.Cause == state.VMPaused { // A paused machine's clock has stood still.
 		return 0
 	}
 	length := ended.endedAt.Sub(ended.after.until)
