@@ -28,10 +28,10 @@ const (
 type strike struct {
 	everydayEvent
 	victim victim
-	lasts  time.Duration
+	lasts  time.Duration // until the next strike begins, or all are repaired
 }
 
-func (s strike) String() string { return fmt.Sprintf("%s: %s for %v", s.victim, s.name, s.lasts) }
+func (s strike) String() string { return fmt.Sprintf("%s: %s, %v", s.victim, s.name, s.lasts) }
 
 // strikes returns every way in which an event can hit the setup.
 func (s everydaySetup) strikes() (all []strike) {
@@ -97,16 +97,22 @@ func playPairs(t *testing.T, seeds []uint64) {
 	for seed := range searchSeeds(seeds) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		setup := draw(random, everydaySetups)
-		first, second := draw(random, setup.strikes()), draw(random, setup.faults())
+		first := draw(random, setup.strikes())
+		second := draw(random, slices.DeleteFunc(setup.strikes(), first.rulesOut))
 		first.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, first.lasts})
 		second.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, second.lasts, time.Minute})
 		trial{setup, []strike{first, second}}.play(t, seed)
 	}
 }
 
-// faults returns the strikes that need no operator.
-func (s everydaySetup) faults() []strike {
-	return slices.DeleteFunc(s.strikes(), func(s strike) bool { return s.isCommand })
+// rulesOut reports whether another strike cannot follow this one: an operator needs a working cluster, and a machine can be in only
+// one state.
+func (s strike) rulesOut(next strike) bool {
+	hitsMachine := func(s strike) bool {
+		return s.isCommand || slices.ContainsFunc(hostEvents, func(e everydayEvent) bool { return e.name == s.name })
+	}
+	node := func(s strike) string { return strings.TrimPrefix(string(s.victim), "leading ") }
+	return next.isCommand || (hitsMachine(s) && hitsMachine(next) && node(s) == node(next))
 }
 
 func draw[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }
@@ -152,17 +158,22 @@ func (tr trial) run(w *World) {
 		ends = append(ends, s.begin(w, victims[s.victim]))
 		w.Sleep(s.lasts)
 	}
-	if tr.strikes[len(tr.strikes)-1].lasts > statusDelay {
+	// Two events can leave the cluster without a leader, who has to declare failures and to record moves.
+	isSingle := len(tr.strikes) == 1
+	if isSingle {
 		w.complain(tr, w.judgeStatus())
 	}
-	for _, end := range slices.Backward(ends) {
+	for i, end := range slices.Backward(ends) {
 		end()
+		if i > 0 {
+			w.Sleep(recoveryTime) // A repair is an event too, and must not overlap with two others.
+		}
 	}
 
 	w.complain(tr, w.awaitRecovery(atRest))
 	w.Sleep(historyResolution) // The last move has to be recorded, and must be the last one.
 	w.complain(tr, w.judgeTotals(rows))
-	if len(tr.strikes) == 1 { // Two events can leave the cluster without a leader, so that a move is over before it is recorded.
+	if isSingle {
 		w.complain(tr, w.judgeHistory(began))
 	}
 }

@@ -9,18 +9,22 @@ import (
 // This file says what is possible in the world, from the state of its machines, cables and services and from the operator's
 // orders. It reads nothing from inside a daemon. All functions need the world's mu.
 
-// couldHold reports whether a correct vipd could serve a group's clients from this host.
-func (h *Host) couldHold(g *state.Group) bool {
-	o := h.world.orders
-	isAllowed := g.Allows(&state.Node{Name: h.Name}) && !h.isWitness() && !o.drained[h.Name]
-	return isAllowed && h.runsVipd() && h.couldServe(g) && (g.FallsBack() || h.reachesQuorum(g))
-}
+// couldHold reports whether a correct vipd could serve a group's clients from this host. It cannot count on a quorum that it
+// reaches only through a bad cable.
+func (h *Host) couldHold(g *state.Group) bool { return h.couldHoldDespite(0, g) }
 
-// couldSucceed is like couldHold, for the case that the holder crashes. A service with roles then makes the host its primary.
-func (h *Host) couldSucceed(g *state.Group) bool {
+// mightSucceed reports whether the host might hold a group if its holder crashed. A service with roles would then make it the
+// primary.
+func (h *Host) mightSucceed(g *state.Group) bool {
 	defer func(primary *Host) { h.world.primary = primary }(h.world.primary)
 	h.world.primary = h
-	return h.couldHold(g)
+	return h.couldHoldDespite(1, g)
+}
+
+func (h *Host) couldHoldDespite(loss float64, g *state.Group) bool {
+	o := h.world.orders
+	isAllowed := g.Allows(&state.Node{Name: h.Name}) && !h.isWitness() && !o.drained[h.Name]
+	return isAllowed && h.runsVipd() && h.couldServe(g) && (g.FallsBack() || h.reachesQuorum(g, loss))
 }
 
 // couldServe reports whether clients would be served if the host had the addresses of a group and of its `together` set.
@@ -61,8 +65,9 @@ func (h *Host) runsVipd() bool {
 func (h *Host) isMissing() bool { return !h.runsVipd() && !h.world.orders.removed[h.Name] }
 
 // reachesQuorum reports whether the host exchanges datagrams with a majority of the members, on the cluster's network or on that
-// of a group. Such a majority contains one of the voters, whichever those are by default.
-func (h *Host) reachesQuorum(g *state.Group) bool {
+// of a group. Such a majority contains one of the voters, whichever those are by default. Cables that lose more than
+// maxLoss do not count.
+func (h *Host) reachesQuorum(g *state.Group, maxLoss float64) bool {
 	w := h.world
 	members, reached := 0, 0
 	for _, peer := range w.hosts {
@@ -71,7 +76,8 @@ func (h *Host) reachesQuorum(g *state.Group) bool {
 		}
 		members++
 		connects := func(network string) bool {
-			return w.network.connects(network, h, peer) && w.network.connects(network, peer, h)
+			isClean := h == peer || max(h.ports[network].loss, peer.ports[network].loss) <= maxLoss
+			return isClean && w.network.connects(network, h, peer) && w.network.connects(network, peer, h)
 		}
 		isConnected := connects(w.setup.clusterNetwork()) || (!peer.isWitness() && connects(g.Interface))
 		if peer.runsVipd() && !peer.isRestored && isConnected && h.udpBlocked+peer.udpBlocked == 0 {

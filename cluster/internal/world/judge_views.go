@@ -54,7 +54,7 @@ func (w *World) lieAbout(g api.GroupStatus, status api.Status) string {
 	// A broken service or a filter for the VIP can only show on a host that has held the group.
 	isStandby := func(h *Host) bool {
 		isUntried := !slices.Contains(c.holders, h) && h.runsVipd() && (h.filtersVIPs() || h.serviceDown.Load())
-		return h != c.holder() && (h.couldSucceed(ordered) || isUntried)
+		return h != c.holder() && (h.mightSucceed(ordered) || isUntried)
 	}
 	claimsTolerance := status.FaultTolerance != nil && status.FaultTolerance.Nodes > 0
 	switch {

@@ -25,9 +25,14 @@ var knownFailures = []knownFailure{
 		complaint: `was held by [a-z,]+$|but clients are served`,
 	},
 	{
-		defect:    "The history takes a standby's failed probe or check for an outage",
-		trial:     `eth. (loses|cut outbound)|^service check`,
-		complaint: `but the history has [0-9]`,
+		defect:    "Status and the history take a standby's failed probe or check for an outage",
+		trial:     `eth. (loses|cut outbound)|^service check.*standby: (machine|daemon hangs)`,
+		complaint: `but the history has [0-9]|is unreachable .* but clients are served`,
+	},
+	{
+		defect:    "The history lacks the moment for which a fence closes before a late renewal",
+		trial:     `loses 40 percent`,
+		complaint: `but the history has only`,
 	},
 	{
 		defect:    "The history has moves to hosts that never served, and lacks some of the VRRP fallback",
@@ -42,7 +47,7 @@ var knownFailures = []knownFailure{
 	{
 		defect:    "A group depends on the cluster's network although it uses another one",
 		trial:     `mgmt0|^two networks.*eth0`,
-		complaint: `was held by [a-z,]+$|was down for .* want at most|but the history has only|but clients are served`,
+		complaint: `was held by [a-z,]+$|was down for .* want at most`,
 	},
 }
 
