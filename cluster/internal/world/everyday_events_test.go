@@ -76,7 +76,8 @@ var hostEvents = []everydayEvent{
 	{name: "machine suspended", row: failover, begin: func(_ *World, h *Host) func() { return h.Suspend() }},
 
 	{name: "disk slow", row: harmless, begin: slowDisk(300 * time.Millisecond)},
-	{name: "disk full", row: plannedMove, begin: func(w *World, h *Host) func() {
+	// This disk has no reserve, so the daemon restarts once it can write again.
+	{name: "disk full", row: failover, begin: func(w *World, h *Host) func() {
 		w.disturb(h)
 		h.FullDisk(true)
 		return func() { h.FullDisk(false) }

@@ -2,6 +2,7 @@ package world
 
 import (
 	"slices"
+	"time"
 
 	"vipd/cluster/core/state"
 )
@@ -80,9 +81,14 @@ func (h *Host) reachesQuorum(g *state.Group, maxLoss float64) bool {
 			return isClean && w.network.connects(network, h, peer) && w.network.connects(network, peer, h)
 		}
 		isConnected := connects(w.setup.clusterNetwork()) || (!peer.isWitness() && connects(g.Interface))
-		if peer.runsVipd() && !peer.isRestored && isConnected && h.udpBlocked+peer.udpBlocked == 0 {
+		if peer.runsVipd() && peer.remembersItsGrants() && isConnected && h.udpBlocked+peer.udpBlocked == 0 {
 			reached++
 		}
 	}
 	return 2*reached > members
+}
+
+// remembersItsGrants reports whether a running voter can know what it has granted. Until then, it must not grant anything.
+func (h *Host) remembersItsGrants() bool {
+	return !h.isRestored && time.Since(latest(h.process.startedAt, h.resumed)) > h.world.orders.longestLease
 }

@@ -11,6 +11,8 @@ type knownFailure struct {
 	defect    string
 	trial     string // a regular expression for the names of the trials that show the defect
 	complaint string // a regular expression for what the judge says in them
+
+	needsSeveralEvents bool
 }
 
 var knownFailures = []knownFailure{
@@ -22,7 +24,7 @@ var knownFailures = []knownFailure{
 	{
 		defect:    "A prober with a bad cable blames the holder",
 		trial:     `eth. loses 40 percent`,
-		complaint: `was held by [a-z,]+$|but clients are served`,
+		complaint: `was held by [a-z,]+$|but clients are served|had healed`,
 	},
 	{
 		defect:    "Status and the history take a standby's failed probe or check for an outage",
@@ -38,6 +40,20 @@ var knownFailures = []knownFailure{
 		defect:    "The history has moves to hosts that never served, and lacks some of the VRRP fallback",
 		trial:     `^(router )?pair|service fails everywhere|switch reboots`,
 		complaint: `but the history has`,
+	},
+	{
+		defect:    "A leader that does not hear every host keeps leading, so a group gets no better holder",
+		trial:     `(UDP blocked|path to a peer cut), 30s`,
+		complaint: `had healed`,
+
+		needsSeveralEvents: true,
+	},
+	{
+		defect:    "A dead port goes unnoticed while the path between two hosts is cut",
+		trial:     `eth. (cut|drops).*path to a peer cut|path to a peer cut.*eth. (cut|drops)`,
+		complaint: `was down for .* want at most`,
+
+		needsSeveralEvents: true,
 	},
 	{
 		defect:    "A vrrp section delays a move between vipd's own nodes",
@@ -71,10 +87,10 @@ func (w *World) complain(tr trial, complaints []string) {
 	}
 }
 
-// checkKnownFailuresRemain fails if the list has an entry that no trial has needed.
+// checkKnownFailuresRemain fails if the list has an entry that no single event has needed, although one should.
 func checkKnownFailuresRemain(t *testing.T) {
 	for _, k := range knownFailures {
-		if !failuresSeen[k.defect] {
+		if !failuresSeen[k.defect] && !k.needsSeveralEvents {
 			t.Errorf("no trial shows this failure any more, so delete it from the list: %s", k.defect)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 
 	"vipd/bond"
 	"vipd/cluster"
@@ -21,6 +22,7 @@ var errKilled = errors.New("the process was killed")
 // process is one incarnation of a host's daemon. The world's mu guards the fields that change.
 type process struct {
 	host          *Host
+	startedAt     time.Time
 	node          *cluster.Node
 	dir           *storage.Dir
 	end           context.CancelFunc
@@ -41,7 +43,7 @@ type process struct {
 
 // start starts the daemon with the data on the host's disk. It returns when the daemon is ready or has failed.
 func (h *Host) start() (*process, error) {
-	p := &process{host: h, ended: make(chan struct{}), continued: sync.NewCond(&h.world.mu)}
+	p := &process{host: h, startedAt: time.Now(), ended: make(chan struct{}), continued: sync.NewCond(&h.world.mu)}
 	dir, err := storage.OpenOn(h.disk, h.disk.path)
 	if err != nil {
 		return nil, err
