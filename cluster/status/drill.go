@@ -6,7 +6,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/vip/fence"
+	"vipd/cluster/core/lease"
 )
 
 // A node in a drill is judged like any other that has failed. This file applies the label, and allows for the one
@@ -49,5 +49,5 @@ func (c *cluster) servedWhileSilent(node string) time.Duration {
 		return 0
 	}
 	profile := c.State.Profile
-	return fence.Timeout(profile.Lease) - profile.Margin
+	return lease.FenceTimeout(profile.Lease) - profile.Margin
 }
