@@ -225,23 +225,6 @@ func (w *World) delayBothWays(some, others []*Host, latency time.Duration) {
 	w.Delay(others, some, latency)
 }
 
-// combined returns a function that ends several faults.
-func combined(repairs ...func()) func() {
-	return func() {
-		for _, repair := range repairs {
-			repair()
-		}
-	}
-}
-
-// useProbes lets the hosts probe the service network for g1.
-func useProbes(w *World) {
-	g := groupsOf(w.setup)[0]
-	g.Probe = true
-	w.apply(w.awaitLeader(), g)
-	w.Sleep(time.Second)
-}
-
 // outages returns the periods since a time in which the client of a group's first address was not served.
 func (w *World) outages(group string, since time.Time) []outage {
 	w.mu.Lock()

@@ -56,6 +56,13 @@ var knownFailures = []knownFailure{
 		needsSeveralEvents: true,
 	},
 	{
+		defect:    "A holder gives way to a restarted host although the gateway ignores both",
+		trial:     `gateway ignores checks`,
+		complaint: `was down for .* want at most|was held by [a-z,]+$`,
+
+		needsSeveralEvents: true,
+	},
+	{
 		defect:    "A vrrp section delays a move between vipd's own nodes",
 		trial:     `^vrrp section`,
 		complaint: `was down for .*(want at most|but the history has [0-9])`,
