@@ -54,7 +54,7 @@ func TestDiskFull(t *testing.T) {
 		g := harness.Group("more", fmt.Sprintf("10.9.0.%d", 110+i))
 		// A command that was sent to a leader with a full disk fails with that error.
 		s.Await("apply is done", func(ctx context.Context) error {
-			_, err := api.Call(ctx, s.Except(n)[0].Client, api.ApplyRequest{Groups: []state.Group{web, g}})
+			_, err := api.Call(ctx, s.Except(n)[0].Client, api.ApplyRequest{Groups: []state.Group{web, g}, Prune: true})
 			return err
 		})
 	}

@@ -115,11 +115,11 @@ func TestUsableVersion(t *testing.T) {
 		version   int
 		behind    []string
 	}{
-		{"version in use, no reports", view, nil, state.CommandVersion, state.CommandVersion, nil},
-		{"newer version, no reports", view, nil, nextVersion, state.CommandVersion, []string{"a", "b", "c"}},
+		{"version in use, no reports", view, nil, view.Version, view.Version, nil},
+		{"newer version, no reports", view, nil, nextVersion, view.Version, []string{"a", "b", "c"}},
 		{
 			"one report is missing", view, map[string]int{"a": nextVersion, "b": nextVersion}, nextVersion,
-			state.CommandVersion, []string{"c"},
+			view.Version, []string{"c"},
 		},
 		{
 			"one is older", view, map[string]int{"a": nextVersion + 2, "b": nextVersion + 2, "c": nextVersion},
@@ -157,8 +157,9 @@ func TestUsableVersion(t *testing.T) {
 func TestCheckCommandVersion(t *testing.T) {
 	proposer := proposerOf("a", clustertest.RaftOfOne(t))
 	proposer.Version = "v9"
-	clustertest.Check(t, proposer.CheckCommandVersion("b", state.CommandVersion))
-	err := proposer.CheckCommandVersion("b", state.CommandVersion-1)
+	inUse := proposer.Raft.View().Version
+	clustertest.Check(t, proposer.CheckCommandVersion("b", inUse))
+	err := proposer.CheckCommandVersion("b", inUse-1)
 	if !errors.Is(err, state.ErrInvalid) || !strings.Contains(err.Error(), "v9") {
 		t.Errorf("node that is too old: %v", err)
 	}
