@@ -56,6 +56,7 @@ const (
 	SegmentIsolated Code = "segment_isolated"
 
 	CheckFailing   Code = "check_failing"
+	CheckBroken    Code = "check_broken"
 	InterfaceDown  Code = "interface_down"
 	BondDegraded   Code = "bond_degraded"
 	CannotHold     Code = "cannot_hold"
@@ -379,6 +380,11 @@ var table = []Definition{
 		Remedy:  "Repair the service. `vipctl checks` shows all results.",
 	},
 	{
+		Code: CheckBroken, Severity: Warning,
+		Message: "A health check on {node} cannot use its file",
+		Remedy:  "Make the file readable by the user vipd, and put a number on its first line.",
+	},
+	{
 		Code: InterfaceDown, Severity: Warning,
 		Message: "An interface of {node} is unusable",
 		Remedy:  "Check `ip link` on {node}, the cable and the switch port.",
@@ -395,14 +401,15 @@ var table = []Definition{
 	},
 	{
 		Code: Blackholed, Severity: Warning,
-		Message: "{group} was unreachable when {node} last held it",
-		Remedy: "Once the network passes the address to {node}, run `vipctl move {group} {node}` to test it. " +
-			"Until then, {node} is the last choice for the group.",
+		Message: "{group} was unreachable when {node} last held it, and is untested there since",
+		Remedy: "Make the network pass the address to {node}. `vipctl drill {group}` tests it again. " +
+			"Otherwise {node} is the last choice until the group's `damping` time has passed.",
 	},
 	{
 		Code: ServiceFailed, Severity: Warning,
-		Message: "The service of {group} did not work when {node} last held it",
-		Remedy:  "Repair the service or the firewall on {node}, and then run `vipctl move {group} {node}` to test it.",
+		Message: "The service of {group} did not work when {node} last held it, and is untested there since",
+		Remedy: "Repair the service or the firewall on {node}. `vipctl drill {group}` tests it again. " +
+			"Otherwise {node} is the last choice until the group's `damping` time has passed.",
 	},
 	{
 		Code: RoutesMissing, Severity: Warning,

@@ -284,6 +284,9 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 			problem := condition.OfNode(condition.CheckFailing, node.Name, describeCheck(checkName, report))
 			list = append(list, problem.StartedAt(result.Since))
 		}
+		if report.Checks[checkName].IsBroken {
+			add(condition.CheckBroken, describeCheck(checkName, report))
+		}
 	}
 	return list
 }

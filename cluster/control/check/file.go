@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +16,8 @@ import (
 	"vipd/cluster/script"
 )
 
-// fileRunner reads the number in a file, like keepalived's track_file: a missing file and one without a number count as
-// 0.
+// fileRunner reads the number in a file, like keepalived's track_file: a missing file and an empty one count as 0. Any other file
+// without a number counts as 0 too, but the result says that the check is broken.
 func fileRunner(path string) runFunc {
 	return func(context.Context) outcome {
 		n, err := numberIn(path)
@@ -24,7 +25,7 @@ func fileRunner(path string) runFunc {
 		case errors.Is(err, fs.ErrNotExist):
 			return outcome{OK: true, Text: "the file does not exist, which counts as 0"}
 		case err != nil:
-			return outcome{OK: true, Text: script.OneLine(err.Error() + ", which counts as 0")}
+			return outcome{OK: true, IsBroken: true, Text: script.OneLine(err.Error() + ", which counts as 0")}
 		}
 		return outcome{OK: true, Value: n, Text: fmt.Sprintf("the file contains %d", n)}
 	}
@@ -49,7 +50,7 @@ func numberIn(path string) (int, error) {
 		return 0, err
 	}
 	text, _, _ := strings.Cut(strings.TrimSpace(string(data)), "\n")
-	n, err := strconv.Atoi(strings.TrimSpace(text))
+	n, err := strconv.Atoi(cmp.Or(strings.TrimSpace(text), "0")) // A file is empty for a moment while it is rewritten.
 	if err != nil {
 		// Never quote the file: the daemon can read secrets, and check results reach logs and every member.
 		return 0, errors.New("its first line is not a number")

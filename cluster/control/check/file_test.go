@@ -17,3 +17,20 @@ func TestFileCheckDoesNotQuoteTheFile(t *testing.T) {
 		t.Errorf("the result reveals the file: %s", text)
 	}
 }
+
+// A file that the daemon cannot use would otherwise look like one that says 0.
+func TestUnusableFileIsReported(t *testing.T) {
+	dir := t.TempDir()
+	for content, wantBroken := range map[string]bool{"1\n": false, "": false, "yes\n": true} {
+		path := filepath.Join(dir, "maintenance")
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if o := fileRunner(path)(t.Context()); o.IsBroken != wantBroken {
+			t.Errorf("the result for %q is %+v", content, o)
+		}
+	}
+	if !fileRunner(dir)(t.Context()).IsBroken || fileRunner(filepath.Join(dir, "missing"))(t.Context()).IsBroken {
+		t.Error("a directory must be reported, and a missing file must not")
+	}
+}

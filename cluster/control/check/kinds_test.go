@@ -151,7 +151,7 @@ func TestFile(t *testing.T) {
 	}{
 		{"5\n", 5, "the file contains 5"},
 		{" -20 \nmore", -20, ""},
-		{"", 0, "is not a number"},
+		{"", 0, ""},
 		{"maintenance", 0, "is not a number"},
 		{"99999999999999999999999", 0, "is not a number"},
 		{"5000000", maxNumber, ""},

@@ -15,6 +15,8 @@ type Status struct {
 	Text  string    `json:"text,omitempty"`  // one line about the last run
 	// NoResponse is set if the check fails because its runs time out, or because its HTTP server does not respond.
 	NoResponse bool `json:"no_response,omitempty"`
+	// IsBroken is set if the last run could not find out what it should, and has passed for lack of a result.
+	IsBroken bool `json:"broken,omitempty"`
 	// FailingFor is the time since the start of the last successful run, and 0 unless the check is Failing or Starting.
 	// Unlike Since, it does not depend on synchronized clocks.
 	FailingFor time.Duration `json:"failing_for,omitempty"`
@@ -50,6 +52,7 @@ type outcome struct {
 	Text  string
 	// NoResponse marks a failure that cannot be the reply of a healthy service.
 	NoResponse bool
+	IsBroken   bool // see Status
 	// Began is when the run began.
 	Began time.Time
 }
@@ -79,11 +82,12 @@ func newDebouncer(c state.Check, now time.Time) *debouncer {
 	return d
 }
 
-// add applies an outcome and reports whether State, Value or NoResponse changed.
+// add applies an outcome and reports whether State, Value, NoResponse or IsBroken changed.
 func (d *debouncer) add(now time.Time, o outcome) bool {
 	before := d.Status
 	d.Value = o.Value
 	d.Text = o.Text
+	d.IsBroken = o.IsBroken
 
 	observed, threshold := Failing, d.fall
 	switch {
@@ -116,7 +120,7 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 	isFirstSilence := o.NoResponse && before.State != Failing
 	d.NoResponse = d.State == Failing && (d.silences >= d.fall || isFirstSilence || before.NoResponse && o.NoResponse)
 	d.hasRun = observed != Starting
-	return d.State != before.State || d.Value != before.Value || d.NoResponse != before.NoResponse
+	return d.State != before.State || d.Value != before.Value || d.NoResponse != before.NoResponse || d.IsBroken != before.IsBroken
 }
 
 // statusAt returns the status at a time.
