@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
+	"sync"
 
 	"vipd/cluster/core/promise"
 	"vipd/cluster/spec"
@@ -11,14 +12,15 @@ import (
 
 // Limits on the size of a report's JSON, in bytes.
 const (
-	maxPlain    = promise.MaxDatagram - 1000 // leaves room for the headers of the datagram
+	maxPlain    = 1100                       // fits into one frame, even in a tunnel
+	maxPacked   = promise.MaxDatagram - 1000 // leaves room for the headers of the datagram
 	maxUnpacked = 4 << 20
 )
 
-// encode returns the report as JSON. A report that exceeds a datagram repeats itself for hundreds of groups, so it is
-// compressed. If it is still too large, the lists that do not affect placement are truncated.
+// encode returns the report as JSON. A report that exceeds a frame is compressed, because some networks drop IP
+// fragments. If it is still too large for a datagram, the lists that do not affect placement are truncated.
 func (r Report) encode() []byte {
-	if body := r.pack(); len(body) <= maxPlain {
+	if body := r.pack(); len(body) <= maxPacked {
 		return body
 	}
 	r.InUse = FirstFew(r.InUse)
@@ -29,6 +31,9 @@ func (r Report) encode() []byte {
 	return r.pack()
 }
 
+// compressors are pooled, because each needs almost a megabyte.
+var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
+
 func (r Report) pack() []byte {
 	plain, err := json.Marshal(r)
 	if err != nil {
@@ -38,7 +43,9 @@ func (r Report) pack() []byte {
 		return plain
 	}
 	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
+	w, _ := compressors.Get().(*gzip.Writer)
+	defer compressors.Put(w)
+	w.Reset(&packed)
 	_, _ = w.Write(plain) // a bytes.Buffer never fails
 	_ = w.Close()
 	return packed.Bytes()
