@@ -19,6 +19,25 @@ func (r Report) Health(view *state.State) placement.NodeHealth {
 	return r.HealthFor(view, view.Groups)
 }
 
+// HealthWithoutQuorum is like Health, for a node that cannot compare its results with those of its peers. A failing check about
+// something outside may then be failing everywhere, so it only makes the node the last resort.
+func (r Report) HealthWithoutQuorum(view *state.State) placement.NodeHealth {
+	excluding := map[string]string{} // by group
+	r.Outside = map[string]bool{}
+	for name, g := range view.Catalog().Checked {
+		for _, use := range g.Checks {
+			status := r.Checks[use.Name]
+			if view.Checks[use.Name].About == state.AboutOutside && status.State == check.Failing && use.Excludes(true) {
+				r.Outside[use.Name] = true
+				excluding[name] = describeFailure(use.Name, status)
+			}
+		}
+	}
+	h := r.Health(view)
+	maps.Copy(h.Refused, excluding)
+	return h
+}
+
 // HasWorkingInterface reports whether the node has reported on an interface, and has found no problem with it.
 func (r Report) HasWorkingInterface(name string) bool {
 	problem, reported := r.Interfaces[name]

@@ -90,7 +90,8 @@ type challenger struct {
 }
 
 // rank ranks the sender of an advert. A router with a lease overrules every router on a member's host, and raises its
-// priority if necessary. A router without a lease does not preempt any member. The caller holds mu.
+// priority if necessary. A router without a lease preempts only a member that is the last resort.
+// The caller holds mu.
 func (m *Manager) rank(cluster health.Cluster, r *router, p vrrp.Packet) vrrp.Rank {
 	member, report := memberAt(cluster, p.Src)
 	switch {
@@ -98,6 +99,8 @@ func (m *Manager) rank(cluster health.Cluster, r *router, p vrrp.Packet) vrrp.Ra
 		return vrrp.ByPriority
 	case r.withoutLease && report.Stopping:
 		return vrrp.ByPriority // keepalived may have replaced vipd on that host
+	case r.withoutLease && r.isBetterThanLastResort(p):
+		return vrrp.Junior
 	case r.withoutLease:
 		return vrrp.Senior
 	}
@@ -114,6 +117,12 @@ func (m *Manager) rank(cluster health.Cluster, r *router, p vrrp.Packet) vrrp.Ra
 		}
 	}
 	return vrrp.Junior
+}
+
+// isBetterThanLastResort reports whether the sender of an advert cannot serve the group properly, while this router can.
+func (r *router) isBetterThanLastResort(p vrrp.Packet) bool {
+	advert, ok := r.machine.Accepts(p)
+	return ok && advert.Priority == placement.LastResort && r.machine.Priority() > placement.LastResort
 }
 
 // outrank returns priority, raised if necessary to beat the router's challenger. Another program stops advertising
