@@ -193,6 +193,7 @@ func (c *Control) reportHolding(report *health.Report) {
 		report.AttachFailed[group] = failure
 	}
 	report.ServiceFailures = held.ServiceFailures
+	report.Flaps = held.OnProbation
 	missing := c.missing.Problems()
 	maps.DeleteFunc(missing, func(group, _ string) bool {
 		// A node that has the group needs the script no more, and must not lose the group over it.

@@ -55,11 +55,13 @@ func (c *Control) addProbes(report *health.Report) {
 	}
 	report.TCPUnreachable = c.tcpProbe.Unreachable()
 	report.UDPUnreachable = c.udpProbe.Unreachable()
+	report.Returned = c.udpProbe.Returned()
 	report.RoutedThrough = c.paths.ThroughGroups()
 	report.FailedProbes = c.vipProbe.Failures()
 
 	segments := c.segmentProbe.Status()
 	report.MissingHellos = segments.MissingHellos
+	report.LossyHellos = segments.LossyHellos
 	report.NeighborTests = segments.NeighborTests
 	report.IsolatedOn = map[string]time.Duration{}
 	for iface, since := range segments.IsolatedSince {

@@ -49,7 +49,8 @@ groups:
   # How long a node must have had the higher priority before it preempts. Default: 0s
   preempt_delay: 10s
   # A node that loses the group twice within a minute is not preferred again until it has been
-  # stable for this long, unless the holder's check fails. 0s disables damping. Default: 1m
+  # stable for this long, unless the holder's check fails. It is also how long a failed service
+  # check or probe counts against a node, but at least 5s. 0s disables damping. Default: 1m
   damping: 1m
   # Only these nodes may hold the group. Default: all nodes
   nodes: [n1, n2, n3]
@@ -223,5 +224,6 @@ checks:
 - {name: router, arp: {address: 192.0.2.1, interface: eth0}}
 # Multiplies the number in the file by the weight (default 1), and adds the result to the node's
 # priority. If the result is -254 or less, the node cannot hold the group. With weight 0, any number
-# other than 0 has that effect.
+# other than 0 has that effect. A missing file counts as 0. So does one that is unreadable or has no
+# number, but status warns of that.
 - {name: maintenance, file: /run/maintenance}

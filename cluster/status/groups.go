@@ -305,7 +305,7 @@ func (c *cluster) judgeFailedProbes(g *group, verdict *health.ProbeVerdict) {
 		// Which host a client reaches depends on which reply it has cached.
 		g.add(condition.AddressConflict, probes+" get replies from "+verdict.By+", which is not a member of the cluster", since)
 	case verdict.Result == health.HolderUnreachable:
-		g.add(condition.GroupUnverified, probes+" fail, and "+g.holder+" itself is unreachable on that network", since)
+		g.add(condition.GroupUnverified, probes+" fail, and "+g.holder+" itself is unreachable on that network, or the link loses frames", since)
 	default:
 		code := condition.GroupUnreachable
 		if g.spec.VRRP != nil && g.spec.VRRP.VirtualMAC {

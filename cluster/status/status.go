@@ -27,7 +27,7 @@ import (
 
 // DetectionTime bounds how long a snapshot can lag behind a change in the cluster, with the default profile and up to
 // a hundred groups. Most changes show within one lease. The slowest is an address that stops being reachable while
-// its holder stays healthy, because other nodes probe it only every ten seconds.
+// its holder stays healthy, because with that many groups, other nodes probe it only every ten seconds.
 const DetectionTime = 20 * time.Second
 
 // Input is everything that a snapshot depends on.

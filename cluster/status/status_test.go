@@ -159,7 +159,12 @@ func TestSituations(t *testing.T) {
 			name: "the group was unreachable on the standby", self: "a",
 			change: func(f *fixture) { f.report("b").Blackholed = map[string]health.Blackhole{"web": {Why: "no reply"}} },
 			level:  api.Warning, state: api.GroupServing, holder: "a",
-			codes: []condition.Code{condition.Blackholed}, critical: []string{"a"},
+			codes: []condition.Code{condition.Blackholed},
+		},
+		{
+			name: "a check cannot use its file", self: "a",
+			change: func(f *fixture) { f.report("b").Checks["nginx"] = check.Status{State: check.OK, IsBroken: true} },
+			level:  api.Warning, state: api.GroupServing, holder: "a", codes: []condition.Code{condition.CheckBroken},
 		},
 		{
 			name: "the network drops the address", self: "a", change: func(f *fixture) { f.failProbes(health.Dropped) },
@@ -383,6 +388,12 @@ func TestHoldsIsEmptyWithoutALease(t *testing.T) {
 	f := newFixture(t, "a")
 	clustertest.Diff(t, "with a lease", map[string]api.GroupState{"web": api.GroupServing}, Holds(f.Input, time.Second).Holds)
 	clustertest.Diff(t, "without a lease", 0, len(Holds(f.Input, 0).Holds))
+}
+
+func TestHoldsHasTheStateOfTheGroup(t *testing.T) {
+	f := newFixture(t, "a")
+	f.failCheck("a")
+	clustertest.Diff(t, "state", api.GroupDegraded, Holds(f.input(), time.Second).Holds["web"])
 }
 
 func TestNodeOutsideAClusterIsUnknown(t *testing.T) {

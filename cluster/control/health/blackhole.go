@@ -10,7 +10,7 @@ import (
 )
 
 // Blackhole records that no prober could reach a group while this node held it. The node remembers that until it holds
-// the group again and is reachable, because there is no other way to test the address on that node.
+// the group again and is reachable, or the verdict ends; see [Probations].
 type Blackhole struct {
 	Generation uint64 `json:"generation"` // of the assignment under which the node held the group
 	Why        string `json:"why"`
@@ -36,13 +36,22 @@ type blackholeState struct {
 
 // update applies the current probe results and returns the entries for this node's report.
 func (b blackholes) update(
-	view *state.State, self string, reports map[string]Report, now promise.Instant,
+	view *state.State, self string, reports map[string]Report, probations Probations, now promise.Instant,
 ) map[string]Blackhole {
 	verdicts := ProbeVerdicts(view, reports)
 	maps.DeleteFunc(verdicts, func(_ string, verdict *ProbeVerdict) bool { return verdict.Holder != self })
 	for group, verdict := range verdicts {
 		if verdict.IsBlackholed() {
 			b.detect(group, view.Assignments[group].Generation, verdict, now)
+			probations.Fail(group, view.Assignments[group].Generation, now)
+		}
+	}
+
+	for group, last := range probations {
+		// A retest has passed if the node has held the group for long enough without a new verdict.
+		a := view.Assignments[group]
+		if a != nil && a.Holder == self && a.Generation != last.generation && b[group] == nil && time.Since(a.Since) >= blackholeClearTime {
+			delete(probations, group)
 		}
 	}
 
@@ -60,10 +69,15 @@ func (b blackholes) update(
 		}
 		elsewhere := len(blackholedOn(reports, group, self)) > 0
 		switch {
-		case assignment == nil:
+		case assignment == nil || !view.Groups[group].Probe:
+			delete(b, group)
+			delete(probations, group)
+		case !probations.HasVerdict(view.Groups[group], now) && reports[assignment.Holder].Blackholed[group].For == 0:
+			// While the group fails on its new holder too, a retest would only pass it back and forth.
 			delete(b, group)
 		case assignment.Holder != self && entry.Everywhere && !elsewhere:
 			delete(b, group) // the network dropped the group on every node, and has been repaired
+			delete(probations, group)
 		case assignment.Holder != self:
 			entry.Everywhere = elsewhere
 			entry.passingSince = 0
@@ -73,6 +87,7 @@ func (b blackholes) update(
 			entry.passingSince = now
 		case now.Sub(entry.passingSince) >= blackholeClearTime:
 			delete(b, group)
+			delete(probations, group)
 		}
 		if b[group] != nil {
 			entries[group] = entry.Blackhole

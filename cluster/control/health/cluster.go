@@ -181,6 +181,22 @@ func (c Cluster) connectivity(peers func(*Report) []string) Connectivity {
 	return all.Among(c.State.Running())
 }
 
+// AddReturned adds to udp the members that the log does not have as running, but that some voter hears again. Such a member can
+// register only with a leader that it reaches.
+func (c Cluster) AddReturned(udp Connectivity) {
+	var returned []string
+	for voter := range udp {
+		returned = append(returned, c.Report(voter).Returned...)
+	}
+	for _, member := range slices.Compact(slices.Sorted(slices.Values(returned))) {
+		for voter := range udp {
+			if !c.State.Nodes[member].Live() && voter != member && !slices.Contains(c.Report(voter).Returned, member) {
+				udp[voter] = append(udp[voter], member)
+			}
+		}
+	}
+}
+
 // MACs returns the MAC addresses of all members.
 func (c Cluster) MACs() []net.HardwareAddr {
 	var macs []net.HardwareAddr

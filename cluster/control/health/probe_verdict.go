@@ -32,8 +32,8 @@ const (
 	// PingsDropped means that the address replies to ARP or neighbour discovery but not to pings, although it used to
 	// or the holder's own address does. Clients may still be served, because a firewall may drop only pings.
 	PingsDropped ProbeResult = "pings_dropped"
-	// HolderUnreachable means that the prober cannot reach the holder on that network at all. The prober itself may be
-	// isolated, so this result does not count against the holder.
+	// HolderUnreachable means that the prober cannot reach the holder on that network, or loses frames on the way.
+	// The prober's own link may be at fault, so this result does not count against the holder.
 	HolderUnreachable ProbeResult = "holder_unreachable"
 )
 
@@ -163,10 +163,10 @@ func addressVerdict(view *state.State, reports map[string]Report, address state.
 		case failure.Holder != holder && MayBeUnaware(reports[prober], holder):
 		case failure.Holder != holder:
 			successful = append(successful, prober)
+		case failure.Result == HolderUnreachable || isLossy(reports, address.Interface, prober, holder):
+			holderUnreachable = append(holderUnreachable, prober)
 		case failure.Result == PingsDropped:
 			pingsDropped = append(pingsDropped, prober)
-		case failure.Result == HolderUnreachable:
-			holderUnreachable = append(holderUnreachable, prober)
 		default:
 			failed = append(failed, prober)
 		}
@@ -182,8 +182,12 @@ func addressVerdict(view *state.State, reports map[string]Report, address state.
 	if len(failed) == 0 {
 		return nil
 	}
+	failure := reports[failed[0]].FailedProbes[ip]
+	if slices.Contains(holderUnreachable, failed[0]) {
+		failure.Result = HolderUnreachable
+	}
 	return &ProbeVerdict{
-		ProbeFailure:      reports[failed[0]].FailedProbes[ip],
+		ProbeFailure:      failure,
 		Address:           address,
 		FailedProbers:     failed,
 		SuccessfulProbers: successful,

@@ -15,8 +15,9 @@ var webAddress = netip.MustParseAddr("10.0.0.1")
 // segmentOf returns a cluster whose first node holds web, and reports in which all nodes exchange hellos on eth0.
 func segmentOf(t *testing.T, nodes ...string) (*state.State, map[string]Report) {
 	t.Helper()
-	view := clustertest.Grow(t, clustertest.ClusterOf(t, nodes...),
-		clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	web := clustertest.Group("web", "10.0.0.1/24")
+	web.Probe = true
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, nodes...), clustertest.Groups(web))
 	view = clustertest.Grow(t, view, clustertest.Give(view, nodes[0], "web"))
 	reports := map[string]Report{}
 	for _, node := range nodes {
@@ -120,6 +121,7 @@ func TestVerdict(t *testing.T) {
 func TestBlackholedGroupMovesOnce(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")
 	first, second := blackholes{}, blackholes{}
+	probations := []Probations{{}, {}}
 	var now promise.Instant
 	step := func(what string, aRefused, bRefused, aDamped, bDamped bool) {
 		t.Helper()
@@ -127,7 +129,7 @@ func TestBlackholedGroupMovesOnce(t *testing.T) {
 		for i, memory := range []blackholes{first, second} {
 			node := []string{"a", "b"}[i]
 			sent := reports[node]
-			sent.Blackholed = memory.update(view, node, reports, now)
+			sent.Blackholed = memory.update(view, node, reports, probations[i], now)
 			reports[node] = sent
 		}
 		for node, want := range map[string][]bool{"a": {aRefused, aDamped}, "b": {bRefused, bDamped}} {
@@ -165,15 +167,18 @@ func withoutFailedProbes(a Report) Report {
 func TestBlackholeIsRememberedUntilReachable(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")
 	memory := blackholes{}
+	probations := Probations{}
 	reports["b"], reports["c"] = withFailedProbe(reports["b"], "a", Dropped), withFailedProbe(reports["c"], "a", Dropped)
-	memory.update(view, "a", reports, 1)
+	memory.update(view, "a", reports, probations, 1)
 	reports["b"], reports["c"] = withoutFailedProbes(reports["b"]), withoutFailedProbes(reports["c"])
-	remembered := func(now time.Duration) int { return len(memory.update(view, "a", reports, promise.Instant(now))) }
+	remembered := func(now time.Duration) int {
+		return len(memory.update(view, "a", reports, probations, promise.Instant(now)))
+	}
 	for range 2 {
 		view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"))
-		clustertest.Diff(t, "blackholed groups while b holds it", 1, remembered(time.Hour))
+		clustertest.Diff(t, "blackholed groups while b holds it", 1, remembered(time.Second))
 		view = clustertest.Grow(t, view, clustertest.Give(view, "a", "web"))
-		clustertest.Diff(t, "blackholed groups when it is back", 1, remembered(time.Hour))
+		clustertest.Diff(t, "blackholed groups when it is back", 1, remembered(time.Second))
 	}
-	clustertest.Diff(t, "blackholed groups once it is reachable", 0, remembered(time.Hour+blackholeClearTime))
+	clustertest.Diff(t, "blackholed groups once it is reachable", 0, remembered(time.Second+blackholeClearTime))
 }

@@ -89,6 +89,8 @@ type Report struct {
 
 	// UDPUnreachable lists the live peers whose datagrams do not reach the node.
 	UDPUnreachable []string `json:"udp_unreachable,omitempty"`
+	// Returned lists the members whose lease renewals reach the node although the log does not have them as running.
+	Returned []string `json:"returned,omitempty"`
 	// TCPUnreachable lists the live peers that the node cannot connect to.
 	TCPUnreachable []string `json:"tcp_unreachable,omitempty"`
 	// RoutedThrough maps each peer that the node reaches through a virtual IP to the group of that address.
@@ -96,6 +98,9 @@ type Report struct {
 	// MissingHellos has an entry for each interface on which the node exchanges hellos. The entry lists the peers whose
 	// hellos do not arrive.
 	MissingHellos map[string][]string `json:"missing_hellos,omitempty"`
+	// LossyHellos has, by interface, the peers of whose hellos some were lost in the last five seconds. The value is false if
+	// all were.
+	LossyHellos map[string]map[string]bool `json:"lossy_hellos,omitempty"`
 	// NeighborTests has an entry for each interface on which the hellos do not show who is isolated.
 	NeighborTests map[string]NeighborTest `json:"neighbor_tests,omitempty"`
 	// IsolatedOn maps each interface on which the node is isolated to the time since the interface last worked.

@@ -67,6 +67,7 @@ type Reporter struct {
 	repeatAt   time.Time // the next tick
 	flaps      placement.Flaps
 	blackholes blackholes
+	probations Probations // of the blackholes
 	probeGaps  probeGaps
 	conditions probeConditions
 }
@@ -76,7 +77,9 @@ func NewReporter(opts ReporterOptions) *Reporter {
 	causes := append([]*loop.Topic{&opts.Store.ProbesChanged, &opts.Store.PeerStarted}, opts.Triggers...)
 	outdated := loop.Subscribe(causes...) // subscribed first, so that it is signaled by the time wake is
 	wake := loop.Subscribe(append(causes, opts.Replica.Commits().Later())...)
-	return &Reporter{opts: opts, wake: wake, outdated: outdated, blackholes: blackholes{}, probeGaps: probeGaps{}}
+	return &Reporter{
+		opts: opts, wake: wake, outdated: outdated, blackholes: blackholes{}, probations: Probations{}, probeGaps: probeGaps{},
+	}
 }
 
 // SetStopping reports that this node should hold nothing because its daemon is stopping, or takes that back.
@@ -175,7 +178,8 @@ func (r *Reporter) compose(cluster Cluster) Report {
 
 	report.Blackholed = r.blackholed(cluster, report)
 	fitness := sync.OnceValue(func() placement.NodeHealth { return report.Health(view) })
-	report.Flaps = r.flaps.Update(view, self.Node, fitness, time.Duration(cluster.Now))
+	flaps := r.flaps.Update(view, self.Node, fitness, time.Duration(cluster.Now))
+	report.Flaps = slices.Compact(slices.Sorted(slices.Values(slices.Concat(report.Flaps, flaps, r.probations.Waiting(view, cluster.Now)))))
 	return report
 }
 
@@ -240,7 +244,7 @@ func (r *Reporter) blackholed(cluster Cluster, own Report) map[string]Blackhole 
 	reports := cluster.Current()
 	r.probeGaps.update(view, self, reports, now)
 	r.conditions.update(cluster, own, r.servedGroups(view, own), reports)
-	entries := r.blackholes.update(view, self, r.conditions.withoutStaleFailures(cluster, reports), now)
+	entries := r.blackholes.update(view, self, r.conditions.withoutStaleFailures(cluster, reports), r.probations, now)
 	for name, entry := range entries {
 		if entry.For > 0 {
 			entry.For = r.probeGaps.extend(view.Groups[name], entry.For, now)

@@ -58,3 +58,11 @@ func ReceivesHellos(reports map[string]Report, iface, node, peer string) bool {
 	_, sends := reports[peer].MissingHellos[iface]
 	return node != peer && listens && sends && !slices.Contains(missing, peer)
 }
+
+// isLossy reports whether frames get lost between two nodes on an interface, in either direction. If no hellos pass at all, the
+// network may merely filter them.
+func isLossy(reports map[string]Report, iface, a, b string) bool {
+	aHearsSome, aMissesSome := reports[a].LossyHellos[iface][b]
+	bHearsSome, bMissesSome := reports[b].LossyHellos[iface][a]
+	return aHearsSome || bHearsSome || aMissesSome != bMissesSome
+}

@@ -102,10 +102,18 @@ func (t *Transfer) TransferToBestConnected(ctx context.Context) error {
 		cluster := t.Health.Cluster()
 		view := cluster.State
 		udp := cluster.UDPUnreachable()
-		// A dead member's last report is outdated, and a transfer to it would block commands until it timed out.
+		// A dead member's last report is outdated, and a transfer to it would block commands until it timed out. A member that
+		// renews in vain receives nothing, and so cannot know what it misses.
 		maps.DeleteFunc(udp, func(member string, _ []string) bool {
-			return member != cluster.Self && t.SinceLastRenewal(member) > view.Profile.Lease
+			isDeaf := cluster.Report(member).NoLease && !cluster.Own().NoLease
+			return member != cluster.Self && (isDeaf || t.SinceLastRenewal(member) > view.Profile.Lease)
 		})
+		cluster.AddReturned(udp)
+		if policy.isDeaf(cluster) {
+			t.Log.Warn("transferring leadership, because no datagram reaches this node")
+			t.TransferToAny(ctx)
+			return loop.UntilTick()
+		}
 		// Failures to connect matter only while they keep a restarted node from registering. Established connections
 		// still work, and the next leader might be unable to connect to this node.
 		var tcp health.Connectivity

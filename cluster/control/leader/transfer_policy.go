@@ -28,6 +28,18 @@ type transferPolicy struct {
 
 	betterSince promise.Instant            // since when a better leader has existed; zero if there is none
 	offeredAt   map[string]promise.Instant // by voter
+	heardAt     promise.Instant            // when this leader last had a lease or a peer's report, or has acted on their lack
+}
+
+// isDeaf reports whether the leader should give way to any voter. Raft needs only TCP, so a node that receives no datagrams can go on
+// leading, but it knows nothing about its peers and so decides nothing.
+func (p *transferPolicy) isDeaf(cluster health.Cluster) bool {
+	isDeaf := cluster.Own().NoLease && len(cluster.Current()) == 1 && p.heardAt != 0
+	if isDeaf && cluster.Now.Sub(p.heardAt) < transferBackoff {
+		return false
+	}
+	p.heardAt = cluster.Now
+	return isDeaf
 }
 
 // next returns the voter to transfer to now, or "", and the delay until next should be called again. It waits until all

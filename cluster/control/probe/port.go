@@ -12,6 +12,9 @@ import (
 // When a whole network fails, the nodes notice one after another, and each must have time to report.
 const isolationThreshold = 3
 
+// A link is clean if at most one of a peer's last lossWindow hellos is missing. One may merely have fallen into another step.
+const lossWindow = 16
+
 // port is the state of an interface on which this node exchanges hellos.
 type port struct {
 	iface  string
@@ -19,6 +22,7 @@ type port struct {
 
 	lastHello map[string]time.Time // by peer; initially the time at which its hellos were first expected
 	missing   []string             // the peers whose hellos have timed out, sorted
+	arrivals  [][]string           // the senders of the hellos that each of the last lossWindow steps has found
 	tie       *tie                 // nil while the hellos are conclusive
 
 	workedAt time.Time // when the port was last known to work
@@ -45,6 +49,26 @@ func (p *port) updateMissing(now time.Time, peers []string) {
 			p.missing = append(p.missing, peer)
 		}
 	}
+}
+
+// recordArrivals notes the senders of the hellos that a step has found.
+func (p *port) recordArrivals(senders []string) {
+	p.arrivals = append(p.arrivals[max(len(p.arrivals)+1-lossWindow, 0):], senders)
+}
+
+// lossy returns those of the peers whose hellos have been lost recently, and whether any of them have arrived.
+func (p *port) lossy(peers []string) map[string]bool {
+	arrived := map[string]int{}
+	for _, sender := range slices.Concat(p.arrivals...) {
+		arrived[sender]++
+	}
+	lossy := map[string]bool{}
+	for _, peer := range peers {
+		if arrived[peer] < len(p.arrivals)-1 {
+			lossy[peer] = arrived[peer] > 0
+		}
+	}
+	return lossy
 }
 
 // markWorking records evidence that the port worked at the given time.

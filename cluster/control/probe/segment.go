@@ -63,6 +63,8 @@ type SegmentStatus struct {
 	// MissingHellos has an entry for each interface on which this node exchanges hellos. The entry lists the peers
 	// whose hellos do not arrive, sorted.
 	MissingHellos map[string][]string
+	// LossyHellos is described in [health.Report].
+	LossyHellos map[string]map[string]bool
 	// NeighborTests has an entry while a tie is being broken.
 	NeighborTests map[string]health.NeighborTest
 	// IsolatedSince has an entry while this node is isolated: the last time at which the interface is known to have
@@ -117,7 +119,7 @@ func (s *Segment) step(ctx context.Context, now time.Time) {
 		}
 		tests.Wait()
 	}
-	s.publish()
+	s.publish(cluster)
 }
 
 // updatePorts opens a port on each interface where this node should exchange hellos, and closes all others.
@@ -198,6 +200,16 @@ func segmentOn(cluster health.Cluster, iface string) health.Segment {
 	return segment
 }
 
+// helloSenders returns the peers that were sending hellos on an interface when they last reported, even if they have failed since.
+func helloSenders(cluster health.Cluster, iface string) (peers []string) {
+	for name, report := range cluster.Reports() {
+		if _, sends := report.MissingHellos[iface]; sends && name != cluster.Self && cluster.State.Nodes[name] != nil {
+			peers = append(peers, name)
+		}
+	}
+	return peers
+}
+
 func (s *Segment) closePort(iface string) {
 	if err := s.ports[iface].socket.Close(); err != nil {
 		s.opts.Log.Debug("cannot close the hello socket", "interface", iface, "error", err)
@@ -219,11 +231,14 @@ func (s *Segment) sendHello(p *port) bool {
 // evaluateHellos updates a port from the hellos that it received and those that the peers report as missing. It returns
 // true if the hellos cannot tell whether the port works.
 func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port) (tied bool) {
+	var senders []string
 	for _, hello := range p.socket.Receive() {
 		if id, peer, ok := strings.Cut(string(hello), "\n"); ok && id == s.opts.ClusterID {
 			p.lastHello[peer] = now
+			senders = append(senders, peer)
 		}
 	}
+	p.recordArrivals(senders)
 	segment := segmentOn(cluster, p.iface)
 	delete(segment, s.opts.Node)
 	p.updateMissing(now, slices.Sorted(maps.Keys(segment)))
@@ -351,14 +366,18 @@ func (s *Segment) firstToReply(ctx context.Context, cluster health.Cluster, ifac
 }
 
 // publish makes the state of the ports available to Status.
-func (s *Segment) publish() {
+func (s *Segment) publish(cluster health.Cluster) {
 	status := SegmentStatus{
 		MissingHellos: map[string][]string{},
+		LossyHellos:   map[string]map[string]bool{},
 		NeighborTests: map[string]health.NeighborTest{},
 		IsolatedSince: map[string]time.Time{},
 	}
 	for iface, p := range s.ports {
 		status.MissingHellos[iface] = p.missing
+		if lossy := p.lossy(helloSenders(cluster, iface)); len(lossy) > 0 {
+			status.LossyHellos[iface] = lossy
+		}
 		if p.tie != nil {
 			status.NeighborTests[iface] = p.tie.test
 		}

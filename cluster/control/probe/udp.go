@@ -46,6 +46,22 @@ func (p *UDP) Unreachable() []string {
 	return p.unreachable
 }
 
+// Returned returns the members whose datagrams arrive although the log does not have them as running, sorted. Only a voter
+// can tell, because a learner also counts the responses of a node that has stopped renewing.
+func (p *UDP) Returned() (members []string) {
+	view, now := p.opts.Replica.View(), p.opts.Clock.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for name, node := range view.Nodes {
+		at, hasSent := p.lastReceived[name]
+		if hasSent && view.Votes(p.opts.Node) && !node.Live() && !node.Leaving && name != p.opts.Node && now.Sub(at) < health.UDPTimeout(view) {
+			members = append(members, name)
+		}
+	}
+	slices.Sort(members)
+	return members
+}
+
 // Receive records the senders of messages and looks for peers that have timed out.
 func (p *UDP) Receive(messages []promise.Message) {
 	if p.update(p.opts.Replica.View(), p.opts.Clock.Now(), messages) {

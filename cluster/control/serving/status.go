@@ -30,6 +30,8 @@ type Status struct {
 
 	// ServiceFailures has the groups whose service did not work on this node.
 	ServiceFailures map[string]health.ServiceFailure
+	// OnProbation lists the groups that this node must not preempt yet, because their service has failed here repeatedly.
+	OnProbation []string
 
 	// Networks has the subnets of the host's own addresses, by interface that some group uses.
 	Networks map[string][]netip.Prefix
@@ -49,7 +51,7 @@ func (r *Reconciler) Status() Status {
 	r.mu.Unlock()
 
 	node := r.opts.Self.Node
-	r.services.addTo(&s, r.opts.Clock.Now())
+	r.services.addTo(&s, r.opts.Health.Cluster())
 	r.scripts.addTo(&s, node)
 	s.Conditions = append(r.conflicts(), s.Conditions...)
 	var foreign []ForeignAddress
