@@ -21,6 +21,7 @@ func preferHost(w *World, preferred *Host) {
 	g.Checks = []state.CheckUse{{Name: ServiceCheck().Name, Weight: -20}}
 	w.applyWithCheck(preferred, g, ServiceCheck())
 	w.awaitHolder("g1", preferred, 5*time.Second)
+	w.Sleep(placementTime) // until the others are in line with the new check
 }
 
 // When the failed holder was also the leader, the failure and the takeover are two log entries. They are one loss, so

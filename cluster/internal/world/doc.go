@@ -5,7 +5,7 @@
 //		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 //			holder := w.Holder("g1")
 //			w.Isolate(holder)
-//			w.Within(1100*time.Millisecond, "the holder changes", func() bool { return w.Holder("g1") != holder })
+//			w.awaitTakeover("g1", holder, 1100*time.Millisecond)
 //		})
 //	}
 //
@@ -13,8 +13,9 @@
 // acknowledged command is lost. A judge that sees only what clients see compares downtime with a table (judge.go). It has
 // three uses:
 //
-//   - Everyday events, alone and in pairs, hit the setups that people run (everyday_test.go). The judge checks the downtime,
-//     the status during the event, the recovery and the history. Open defects are listed in known_failures_test.go.
+//   - The events in everyday_events_test.go hit the setups in everyday_setups_test.go, alone and in pairs. The judge checks the
+//     downtime and the recovery, and after a single event also the status and the history. `make test` plays a sample, and
+//     `make long-world` every single event. Open defects are listed in known_failures_test.go.
 //   - Under more faults, only safety counts. Then a quorum heals, and has to serve its groups (freeze_test.go).
 //   - In any other scenario, an outage may last as long as one failover, unless the scenario calls expect or judgeOnlySafety.
 //

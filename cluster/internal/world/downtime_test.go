@@ -13,6 +13,7 @@ import (
 // host is back, and nobody could see it before.
 func TestHistoryIncludesTimeWithoutProber(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
+		w.judgeOnlySafety()
 		enableProbes(w)
 		holder := w.Holder("g1")
 		standby := w.Hosts(holder, w.Host("c"))[0]

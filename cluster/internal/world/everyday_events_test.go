@@ -109,15 +109,17 @@ func (s everydaySetup) cableEvents(network string) []everydayEvent {
 		}},
 	}
 	events[0].isCommon = true
-	// A host of a pair that hears nothing on its only network has to assume that its peer is dead, as with keepalived.
-	if s.Hosts > 2 || len(s.networks()) > 1 {
+	events[1].isCommon = silent == deadPort
+	// A host of a pair that hears nothing, and has no link of its own, has to assume that its peer is dead, as with keepalived.
+	if s.Hosts > 2 || network != serviceNetwork || s.clusterNetwork() != network {
 		events = append(events, cable("cut inbound", silent, (*World).CutInbound))
 	}
-	for _, percent := range []float64{1, 10, 40} {
-		events = append(events, cable(fmt.Sprintf("loses %.0f percent", percent), failover, func(w *World, h *Host, network string) func() {
+	lossy := func(percent float64, r row) everydayEvent {
+		return cable(fmt.Sprintf("loses %.0f percent", percent), r, func(w *World, h *Host, network string) func() {
 			return w.DamageCable(h, network, percent/100)
-		}))
+		})
 	}
+	events = append(events, lossy(1, harmless), lossy(10, failover), lossy(40, failover))
 	if network == serviceNetwork {
 		events = append(events, everydayEvent{name: "eth0 drops VIPs", row: filteredPort, begin: (*World).FilterVIPs, hits: anyHost})
 	}

@@ -15,8 +15,8 @@ type everydaySetup struct {
 	profile *state.Profile // nil for the default
 }
 
-// damping is shorter than the default, so that the trials need not wait a minute for a recovery.
-const damping = 10 * time.Second
+// damping is shorter than the default, so that the trials need not wait a minute for a recovery. It outlasts a single event.
+const damping = 20 * time.Second
 
 var everydaySetups = []everydaySetup{
 	{name: "witness", Setup: withWitness(serviceNetwork, web("checks: [http]"))},
@@ -33,6 +33,7 @@ var everydaySetups = []everydaySetup{
 	{name: "two networks", Setup: withWitness(serviceNetwork, web(), outer("priorities: {a: 150}"))},
 	{name: "router", Setup: withWitness(managementNetwork, router()...)},
 	{name: "router pair", Setup: Setup{Hosts: 2, Spec: specOf(router(fallsBack)...)}},
+	{name: "router pair without a link", Setup: Setup{Hosts: 2, Network: serviceNetwork, Spec: specOf(router(fallsBack)...)}},
 	{name: "100 groups", Setup: withWitness(serviceNetwork, manyGroups(100)...)},
 	{name: "apart", Setup: Setup{
 		Hosts: 3, Network: serviceNetwork, Spec: specOf(group(1, "apart: dns", "checks: [http]"), group(2, "apart: dns", "checks: [http]")),

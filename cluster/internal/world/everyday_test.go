@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
+	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -153,8 +154,11 @@ func (tr trial) run(w *World) {
 
 	var rows []row
 	var ends []func()
-	for _, s := range tr.strikes {
+	for i, s := range tr.strikes {
 		rows = append(rows, s.row)
+		if s.row == filteredPort || (s.row == failedCheck && tr.setup.uses("about: service")) {
+			rows = append(rows, slices.Repeat([]row{s.row}, tr.retests(i))...)
+		}
 		ends = append(ends, s.begin(w, victims[s.victim]))
 		w.Sleep(s.lasts)
 	}
@@ -170,12 +174,21 @@ func (tr trial) run(w *World) {
 		}
 	}
 
-	w.complain(tr, w.awaitRecovery(atRest))
+	w.complain(tr, w.awaitRecovery(atRest, damping<<tr.retests(0)))
 	w.Sleep(historyResolution) // The last move has to be recorded, and must be the last one.
 	w.complain(tr, w.judgeTotals(rows))
 	if isSingle {
 		w.complain(tr, w.judgeHistory(began))
 	}
+}
+
+// retests returns how often vipd may test the victim of a strike again, by giving it the group, before the strike is repaired.
+func (tr trial) retests(strike int) int {
+	lasts := time.Duration(len(tr.strikes)-1-strike) * recoveryTime
+	for _, s := range tr.strikes[strike:] {
+		lasts += s.lasts
+	}
+	return bits.Len(uint(lasts/damping+1)) - 1 // The wait doubles each time.
 }
 
 // prepare brings a cluster that has just booted to rest, with the leader where the first victim needs it. It returns the node of
@@ -206,7 +219,7 @@ func (s everydaySetup) prepare(w *World, first victim) map[victim]*Host {
 }
 
 // awaitRecovery waits until the cluster is as healthy as it was at rest. It returns what is still wrong if that takes too long.
-func (w *World) awaitRecovery(atRest []string) []string {
+func (w *World) awaitRecovery(atRest []string, damping time.Duration) []string {
 	for deadline := time.Now().Add(recoveryDelay + damping); ; w.Sleep(time.Second) {
 		left := slices.DeleteFunc(w.judgeHealth(), func(complaint string) bool { return slices.Contains(atRest, complaint) })
 		if len(left) == 0 || time.Now().After(deadline) {

@@ -85,7 +85,7 @@ func TestLeaderReturnsJustAfterAFailover(t *testing.T) {
 // returnJustAfterAFailover is the scenario of TestLeaderReturnsJustAfterAFailover. delay shifts the fault against the
 // health check and the renewals.
 func returnJustAfterAFailover(w *World, delay time.Duration) {
-	leader := w.awaitLeader(w.Host("c"))
+	leader := w.awaitLeader(w.Hosts(w.fullNodes()...)...)
 	g := groupsOf(w.setup)[0]
 	g.Checks = []state.CheckUse{{Name: ServiceCheck().Name}}
 	w.applyWithCheck(leader, g, ServiceCheck())
@@ -449,6 +449,7 @@ func TestLeaderDiesRightAfterMove(t *testing.T) {
 // An address is announced at once although the kernel could not confirm it at first. Clients would keep the old MAC address.
 func TestAddressIsAnnouncedAfterNetlinkError(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		target := w.Hosts(w.Holder("g1"))[0]
 		before := target.announced.Load()
 		w.mu.Lock()

@@ -42,7 +42,7 @@ func playChaos(t *testing.T, seeds []uint64) {
 				w.note("%s have healed", names(healed))
 				w.Sleep(thawTime)
 				frozen := time.Now()
-				w.Sleep(statusDelay + damping)
+				w.Sleep(damping)
 				tr := trial{setup, lasting}
 				w.complain(tr, w.judgeFrozen(frozen, healed))
 			}).report(t, replay)
@@ -87,7 +87,8 @@ func (w *World) repeatFaults(ctx context.Context, h *Host, events []everydayEven
 	for len(events) > 0 && loop.Sleep(ctx, rand.N(pick(time.Second, 8*time.Second))) {
 		e := pick(events...)
 		end := e.begin(w, h)
-		if !loop.Sleep(ctx, rand.N(pick(time.Second, 8*time.Second))) && staysBroken && e.hits != everyone {
+		mayLast := e.hits != everyone && e.row != filteredPort // vipd keeps testing such a port, which interrupts clients.
+		if !loop.Sleep(ctx, rand.N(pick(time.Second, 8*time.Second))) && staysBroken && mayLast {
 			return e, true
 		}
 		end()

@@ -14,6 +14,9 @@ import (
 //	                                                                               +--> the table (this file)
 //	kernels and neighbour caches --------> what clients got (judge_clients.go) ----+
 //
+// A group is touched if its holder has at some time been unable to serve it well. Only downtime that was avoidable counts: that
+// in which some host could have held the group. An outage with a moment in which none could is a comeback.
+//
 // What vipd tells an operator is one more observation, which must agree with the first two (judge_views.go).
 
 // A row of the table is a kind of event.
@@ -43,7 +46,7 @@ type terms struct {
 const keepalivedFailover = 3600 * time.Millisecond
 
 // downtimes is the table: the longest downtime of a group that an event touches. docs/design.md promises it. Never change it to
-// accept what they would call an outage.
+// accept what a user would call an outage.
 func downtimes(t terms) map[row]time.Duration {
 	handover := 20*time.Millisecond + t.roundTrip + t.release + t.prepare
 	return map[row]time.Duration{
@@ -99,7 +102,7 @@ func (w *World) judgeTotals(events []row) (complaints []string) {
 	for _, c := range w.clients {
 		var rows []row
 		if c.isTouched() {
-			rows = slices.Clone(events)
+			rows = slices.DeleteFunc(slices.Clone(events), func(r row) bool { return r == harmless })
 		}
 		moves := len(c.holders) - 1
 		if moves > 2*len(rows) {

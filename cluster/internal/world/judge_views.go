@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status/overview"
 )
@@ -21,7 +22,7 @@ const (
 	historyResolution = 4 * time.Second
 )
 
-// judgeStatus compares the status of every node that has a quorum with a world that has not changed for statusDelay.
+// judgeStatus compares the status of every running member with a world that has not changed for statusDelay.
 func (w *World) judgeStatus() (complaints []string) {
 	for _, h := range w.hosts {
 		if !h.isResponsive() {
@@ -38,9 +39,34 @@ func (w *World) judgeStatus() (complaints []string) {
 					h.Name, g.Name, g.State, g.Holder, status.Summary, lie))
 			}
 		}
+		for _, cause := range w.unnamedCauses(status) {
+			complaints = append(complaints, fmt.Sprintf("%s does not report that %s", h.Name, cause))
+		}
 		w.mu.Unlock()
 	}
 	return complaints
+}
+
+// unnamedCauses returns the faults and orders that a status omits, although their host is alive in it. The caller holds mu.
+func (w *World) unnamedCauses(status api.Status) (causes []string) {
+	conditions := status.Conditions.Unfolded()
+	for _, node := range status.Nodes {
+		h := w.Host(node.Name)
+		if !status.Quorum || node.State != api.Alive || h.isWitness() {
+			continue
+		}
+		if node.Drained != w.orders.drained[h.Name] {
+			causes = append(causes, h.Name+" is drained")
+		}
+		lacksCarrier := func(c *client) bool { return h.ports[c.address.Interface].noCarrier > 0 }
+		if slices.ContainsFunc(w.clients, lacksCarrier) && !conditions.Has(condition.InterfaceDown, h.Name) {
+			causes = append(causes, "a cable of "+h.Name+" is pulled")
+		}
+		if w.orders.checks["http"] != nil && h.serviceDown.Load() && !conditions.Has(condition.CheckFailing, h.Name) {
+			causes = append(causes, "the service on "+h.Name+" is down")
+		}
+	}
+	return causes
 }
 
 // lieAbout returns the truth that a status contradicts for one group, if any. The caller holds mu.
@@ -60,7 +86,7 @@ func (w *World) lieAbout(g api.GroupStatus, status api.Status) string {
 	switch {
 	case !isServed && (g.State == api.GroupServing || status.Health == api.OK || claimsTolerance):
 		return "clients are not served"
-	case !status.Quorum || g.State == api.GroupUnknown:
+	case !status.Quorum:
 		return ""
 	case isServed && !g.State.Up():
 		return "clients are served"
@@ -90,7 +116,7 @@ func (w *World) judgeHealth() (complaints []string) {
 	}
 	for _, h := range w.fullNodes() {
 		if _, err := call(h, api.DrainRequest{Node: h.Name, On: true, DryRun: true}); err != nil {
-			complain("a host cannot be drained")
+			complain("a drain is refused on a host that holds g1: %t", h.Holds("g1"))
 		}
 	}
 	if _, err := call(w.hosts[0], api.DrillPlanRequest{Group: w.clients[0].group}); err != nil {

@@ -12,60 +12,53 @@ type knownFailure struct {
 	trial     string // a regular expression for the names of the trials that show the defect
 	complaint string // a regular expression for what the judge says in them
 
-	needsSeveralEvents bool
+	isRare bool // the single events need not show it
 }
 
 var knownFailures = []knownFailure{
 	{
-		defect:    "A verdict of a failed service or an unreachable address never ends",
-		trial:     `^service check|drops VIPs|loses 40 percent`,
-		complaint: `reports (service_failed|blackholed|single_point_of_failure)|cannot be drained|drill is refused|not the preferred host`,
-	},
-	{
-		defect:    "A prober with a bad cable blames the holder",
-		trial:     `eth. loses 40 percent`,
-		complaint: `was held by [a-z,]+$|but clients are served|had healed`,
-	},
-	{
-		defect:    "Status and the history take a standby's failed probe or check for an outage",
-		trial:     `eth. (loses|cut outbound)|^service check.*standby: (machine|daemon hangs)`,
+		defect:    "Status and the history take a standby's failed service check for an outage",
+		trial:     `^service check.*(eth. (loses|cut|pulled)|standby: (machine|daemon hangs))`,
 		complaint: `but the history has [0-9]|is unreachable .* but clients are served`,
 	},
 	{
 		defect:    "The history lacks the moment for which a fence closes before a late renewal",
 		trial:     `loses 40 percent`,
-		complaint: `but the history has only`,
+		complaint: `was down for [0-9.]+ms, but the history has only`,
 	},
 	{
-		defect:    "The history has moves to hosts that never served, and lacks some of the VRRP fallback",
-		trial:     `^(router )?pair|service fails everywhere|switch reboots`,
+		defect:    "A node that misses a new holder's reports says that nobody serves",
+		trial:     `holder: .* loses 40 percent`,
+		complaint: `is down on .* but clients are served`,
+
+		isRare: true,
+	},
+	{
+		defect:    "The history has moves to hosts that never served",
+		trial:     `service fails everywhere|switch reboots|loses 40 percent`,
+		complaint: `was held by .* but the history has`,
+	},
+	{
+		defect:    "The history lacks moves and outages of the VRRP fallback",
+		trial:     `^(router )?pair`,
 		complaint: `but the history has`,
 	},
 	{
-		defect:    "A leader that does not hear every host keeps leading, so a group gets no better holder",
-		trial:     `(UDP blocked|path to a peer cut), 30s`,
-		complaint: `had healed`,
-
-		needsSeveralEvents: true,
+		defect:    "A group moves when a check begins or ends to fail on all hosts, and the history is wrong about it",
+		trial:     `gateway ignores checks|^weighted check.*service fails everywhere`,
+		complaint: `was held by [a-z,]+$|was down for ([0-9.]+[mµ]s|1\.[0-9]+s), want at most|but the history has`,
 	},
 	{
 		defect:    "A dead port goes unnoticed while the path between two hosts is cut",
 		trial:     `eth. (cut|drops).*path to a peer cut|path to a peer cut.*eth. (cut|drops)`,
 		complaint: `was down for .* want at most`,
 
-		needsSeveralEvents: true,
+		isRare: true,
 	},
 	{
-		defect:    "A holder gives way to a restarted host although the gateway ignores both",
-		trial:     `gateway ignores checks`,
-		complaint: `was down for .* want at most|was held by [a-z,]+$`,
-
-		needsSeveralEvents: true,
-	},
-	{
-		defect:    "A vrrp section delays a move between vipd's own nodes",
-		trial:     `^vrrp section`,
-		complaint: `was down for .*(want at most|but the history has [0-9])`,
+		defect:    "A vrrp section delays the move back to a host that was cut off",
+		trial:     `^vrrp section.*holder: (UDP blocked|eth0|machine)`,
+		complaint: `was down for [345]\.[0-9]+s, (want at most|but the history has [0-9])`,
 	},
 	{
 		defect:    "A group depends on the cluster's network although it uses another one",
@@ -97,7 +90,7 @@ func (w *World) complain(tr trial, complaints []string) {
 // checkKnownFailuresRemain fails if the list has an entry that no single event has needed, although one should.
 func checkKnownFailuresRemain(t *testing.T) {
 	for _, k := range knownFailures {
-		if !failuresSeen[k.defect] && !k.needsSeveralEvents {
+		if !failuresSeen[k.defect] && !k.isRare {
 			t.Errorf("no trial shows this failure any more, so delete it from the list: %s", k.defect)
 		}
 	}

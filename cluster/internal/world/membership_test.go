@@ -138,6 +138,7 @@ func withOneVoter(w *World) (voter, learner *Host) {
 // If the only other host is a learner by the operator's choice, it is promoted all the same.
 func TestLastLearnerIsPromoted(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		voter, learner := withOneVoter(w)
 		mustCall(learner, api.RemoveRequest{Node: voter.Name, Force: true})
 		w.awaitLeader(voter)

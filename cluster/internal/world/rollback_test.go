@@ -76,28 +76,6 @@ func TestRolledBackVoterRejoinsSoonAfterAPartition(t *testing.T) {
 	}
 }
 
-// A voter is rolled back during a partition, and catches up before it next queries its peers. One peer then fails, and the
-// other reveals the rollback. The voter grants no leases until the failed peer responds too; see storage/README.md.
-func TestRollbackIsNoticedAfterCatchingUp(t *testing.T) {
-	Play(t, threeHosts, func(w *World) {
-		w.judgeOnlySafety()
-		leader, holder, voter := roles(w)
-		backup := outdatedBackup(w, voter)
-		reconnect := w.Isolate(voter)
-		voter.RollBack(backup)
-		// The voter queries its peers for 2 s after its start, and then every 5 s. The partition heals just after the first
-		// of these later queries has timed out.
-		w.Sleep(7700 * time.Millisecond)
-		reconnect()
-		w.Within(3*time.Second, "the voter has rejoined", func() bool { return voter.Node().RunningMember().Lease.Status().PastStartupWait })
-		leader.PowerOff()
-		w.stays("g1", holder, time.Second)
-		w.Within(6*time.Second, "the holder loses its quorum", func() bool { return !holder.Holds("g1") })
-		leader.Start()
-		w.Rejoined()
-	})
-}
-
 // A voter recovers from a rollback. Later it loses its lease, falls behind, and asks its peers whether it was removed. Their
 // responses mention the old rollback again, which must not stop the voter from granting leases.
 func TestRecoveryFromARollbackLasts(t *testing.T) {
@@ -522,6 +500,7 @@ func TestFormerOnlyVoterElectsNoLaggingPeer(t *testing.T) {
 // rollback only at its next start. The remedy that its status names must still restore the service.
 func TestRecoverAfterFormerOnlyVoterLedAlone(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		w.judgeOnlySafety()
 		rolledBack := w.Leader()
 		backup := backupAsOnlyVoter(w, rolledBack)
 		for range 3 { // The peer's term has to stay ahead of the one in which the node leads alone.

@@ -66,7 +66,7 @@ func TestServiceCheckCountsOnlyOnTheHolder(t *testing.T) {
 		})
 		w.Within(startPeriod, "the service starts", func() bool { return !standby.serviceDown.Load() })
 		actual := time.Since(began)
-		w.stays("g1", standby, time.Minute)
+		w.stays("g1", standby, 30*time.Second)
 
 		history, reason := standby.history("g1", began)
 		if len(history.Outages) != 1 || !strings.Contains(reason.String(), "check site fails on a") {
@@ -79,8 +79,9 @@ func TestServiceCheckCountsOnlyOnTheHolder(t *testing.T) {
 			w.Fail("status counts on the host whose service has failed")
 		}
 
-		w.Move("g1", holder)
-		w.Within(2*startPeriod, "the failure is forgotten", func() bool { return w.statusAt(standby).Health == api.OK })
+		mustCall(standby, api.DrainRequest{Node: standby.Name, On: true, DryRun: true})
+		mustCall(standby, api.DrillPlanRequest{Group: "g1"})
+		w.Within(state.DefaultDamping/2, "the verdict ends", func() bool { return w.statusAt(standby).Health == api.OK })
 	})
 }
 

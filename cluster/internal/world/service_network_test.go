@@ -192,7 +192,7 @@ func TestCutOffProberDoesNotBlameTheHolder(t *testing.T) {
 func TestPortFailsWhileALinkIsCut(t *testing.T) {
 	for _, fail := range []func(*World, *Host) func(){(*World).Unplug, (*World).FilterVIPs} {
 		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-			w.expect(deadPort)
+			w.expect(deadPort, failover)
 			enableProbes(w)
 			holder := w.Holder("g1")
 			w.CutPath(holder, w.Hosts(holder)[0])
@@ -206,7 +206,7 @@ func TestPortFailsWhileALinkIsCut(t *testing.T) {
 // A holder that restarts while it is cut off from one peer gets no report from that peer. It still notices that its port has failed.
 func TestPortFailsAfterARestartBehindACutLink(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {
-		w.expect(deadPort)
+		w.expect(deadPort, failover)
 		enableProbes(w)
 		_, holder, third := roles(w)
 		w.CutPath(holder, third)

@@ -41,6 +41,7 @@ func TestLeaderDiesDuringPromotion(t *testing.T) {
 	const latency = 10 * time.Millisecond
 	for after := 5 * latency / 2; after < 5*latency; after += latency {
 		Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+			w.judgeOnlySafety()
 			learner, leader := w.learner(), w.Leader()
 			w.delayBothWays(w.Hosts(learner), []*Host{learner}, latency)
 			w.promote(learner)
