@@ -60,7 +60,7 @@ func evaluate(n *state.Node, h NodeHealth, g *state.Group) Candidate {
 	c.Damped = h.Damped[g.Name]
 	if c.Damped == "" && slices.Contains(h.Flapping, g.Name) {
 		c.OnlyFlapping = true
-		c.Damped = fmt.Sprintf("it has lost %s repeatedly, and is not preferred until it has been stable for at least %s",
+		c.Damped = fmt.Sprintf("it lost %s twice within a minute or failed a retest, and is not preferred for at least %s",
 			g.Name, state.BriefDuration(DampingTime(g)))
 	}
 	if h.Incarnation != n.Incarnation {
