@@ -186,7 +186,7 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 	}
 	active.At = wallClock(ended.endedAt, cluster.Now)
 	returnedAt := r.opts.Outages.opts.LastLoss().Until
-	wasAway := ended.after.holder != "" && ended.after.until.Before(returnedAt)
+	wasAway := ended.after.holder != "" && ended.after.until.Before(returnedAt) && t.At.Sub(returnedAt) < health.MaxReportAge
 	if from := handedOverBy(view, ended.group); wasAway && t.Gap > 0 && from != "" {
 		// This node has got the group before a snapshot could show that the other one had been serving it.
 		t.Gap = min(t.Gap, t.At.Sub(returnedAt))
