@@ -174,9 +174,6 @@ func (s everydaySetup) commands() []everydayEvent {
 	events = append(events,
 		everydayEvent{name: "move", row: plannedMove, hits: everyone, begin: func(w *World, h *Host) func() {
 			w.disturb(h)
-			if s.uses("apart") {
-				w.disturb(w.Hosts(h)[0]) // Its own group has to make way.
-			}
 			order(h, api.MoveRequest{Group: "g1", Node: w.Hosts(h)[0].Name})
 			return func() { order(h, api.MoveRequest{Group: "g1", Auto: true}) }
 		}},

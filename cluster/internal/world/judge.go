@@ -101,7 +101,7 @@ func (w *World) judgeTotals(events []row) (complaints []string) {
 	w.observe()
 	for _, c := range w.clients {
 		var rows []row
-		if c.isTouched() {
+		if w.isTouched(c) {
 			rows = slices.DeleteFunc(slices.Clone(events), func(r row) bool { return r == harmless })
 		}
 		moves := len(c.holders) - 1

@@ -38,8 +38,13 @@ type outage struct {
 
 func (c *client) String() string { return c.group + " at " + c.address.Prefix.Addr().String() }
 
-// isTouched reports whether anything has happened that gave vipd a reason to move the address.
-func (c *client) isTouched() bool { return !c.disturbedAt.IsZero() }
+// isTouched reports whether anything has given vipd a reason to move a client's address, or one that has to stay apart from it.
+func (w *World) isTouched(c *client) bool {
+	apart := func(c *client) string { return w.orders.groups[c.group].Apart.Set }
+	return slices.ContainsFunc(w.clients, func(other *client) bool {
+		return !other.disturbedAt.IsZero() && (other == c || (apart(c) != "" && apart(other) == apart(c)))
+	})
+}
 
 func (c *client) holder() *Host { return c.holders[len(c.holders)-1] }
 
@@ -103,7 +108,10 @@ func (c *client) observe(w *World) {
 	ip := c.address.Prefix.Addr()
 	g := w.orders.groups[c.group]
 	isOrdered := g != nil && slices.ContainsFunc(g.Addresses, func(a state.Address) bool { return a.Prefix == c.address.Prefix })
-	if !isOrdered || !c.holder().couldHold(g) || c.holder().hasBadCable(g) {
+	// VRRP elects a second holder if any host misses adverts.
+	losesAdverts := isOrdered && g.FallsBack() && slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.hasBadCable(g) }) &&
+		!c.holder().reachesQuorum(g, 1)
+	if !isOrdered || !c.holder().couldHold(g) || c.holder().hasBadCable(g) || losesAdverts {
 		c.disturbedAt = now
 	}
 	holder := w.serverOf(ip)

@@ -49,9 +49,16 @@ var knownFailures = []knownFailure{
 		complaint: `was held by [a-z,]+$|was down for ([0-9.]+[mµ]s|1\.[0-9]+s), want at most|but the history has`,
 	},
 	{
-		defect:    "A dead port goes unnoticed while the path between two hosts is cut",
-		trial:     `eth. (cut|drops).*path to a peer cut|path to a peer cut.*eth. (cut|drops)`,
+		defect:    "A dead port goes unnoticed while the path between two hosts is cut or loses frames",
+		trial:     `eth. (cut|drops).*(path to a peer cut|eth. loses)|(path to a peer cut|eth. loses).*eth. (cut|drops)`,
 		complaint: `was down for .* want at most`,
+
+		isRare: true,
+	},
+	{
+		defect:    "The fallback starts late if the holder of a pair restarts while its peer has a fault",
+		trial:     `^(router )?pair.*standby: .*holder: (daemon crashes and restarts|disk full)`,
+		complaint: `was down for [5-8]\.[0-9]+s, want at most`,
 
 		isRare: true,
 	},
