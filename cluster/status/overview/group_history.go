@@ -104,9 +104,14 @@ func (r *replay) apply(e *state.Event) {
 	if e.Kind == state.EventActive && r.unassigned != nil && e.At.After(r.unassigned.At) {
 		r.current = Tenure{Node: e.Node, From: e.At} // The failed holder has resumed before the log has named it again.
 	}
-	// An event of an earlier holder can be recorded after the next move.
-	if !e.ServedSince().IsZero() && e.Node == r.current.Node {
+	switch {
+	case e.ServedSince().IsZero():
+	case e.Node == r.current.Node:
 		r.endOutage(e)
+	case e.Kind == state.EventActive && e.Duration > 0 && e.At.Before(r.current.From):
+		// The event of an earlier holder has been recorded after the next move.
+		r.outages = append(r.outages, Outage{From: e.At.Add(-e.Duration), To: e.At, Event: e})
+		slices.SortStableFunc(r.outages, func(a, b Outage) int { return a.From.Compare(b.From) })
 	}
 }
 
