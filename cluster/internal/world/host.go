@@ -182,7 +182,7 @@ func (h *Host) requestStop() *process {
 func (h *Host) Kill() {
 	h.unit.Lock()
 	defer h.unit.Unlock()
-	synctest.Wait() // until no write is in progress, because the disk is copied
+	h.world.awaitWrites()
 	h.world.fault(func() { h.crash(true) }, "the daemon on %s receives SIGKILL", h.Name)
 	h.insert(h.disk.copy())
 }
@@ -196,7 +196,7 @@ func (h *Host) PowerOff() {
 
 // powerOff is PowerOff for a caller that holds unit.
 func (h *Host) powerOff() {
-	synctest.Wait() // until no write is in progress, because the disk is copied
+	h.world.awaitWrites()
 	h.world.fault(func() {
 		h.crash(false)
 		h.world.change(h, func() {
@@ -209,6 +209,13 @@ func (h *Host) powerOff() {
 		})
 	}, "%s loses power", h.Name)
 	h.insert(h.disk.afterPowerLoss())
+}
+
+// awaitWrites waits until no write is in progress, so that a disk can be copied.
+func (w *World) awaitWrites() {
+	w.quiescing.Lock() // Only one goroutine at a time may call Wait.
+	defer w.quiescing.Unlock()
+	synctest.Wait()
 }
 
 // crash ends the daemon's process at once. The caller holds the world's mu.

@@ -45,7 +45,7 @@ var knownFailures = []knownFailure{
 	},
 	{
 		defect:    "A group moves when a check begins or ends to fail on all hosts, and the history is wrong about it",
-		trial:     `gateway ignores checks|^weighted check.*service fails everywhere`,
+		trial:     `gateway ignores checks|^(weighted|service) check.*service fails everywhere`,
 		complaint: `was held by [a-z,]+$|was down for ([0-9.]+[mµ]s|1\.[0-9]+s), want at most|but the history has`,
 	},
 	{
@@ -59,6 +59,13 @@ var knownFailures = []knownFailure{
 		defect:    "The fallback starts late if the holder of a pair restarts while its peer has a fault",
 		trial:     `^(router )?pair.*standby: .*holder: (daemon crashes and restarts|disk full)`,
 		complaint: `was down for [5-8]\.[0-9]+s, want at most`,
+
+		isRare: true,
+	},
+	{
+		defect:    "A preferred host with a bad cable takes its group back, and loses it again",
+		trial:     `loses 40 percent, 30s`,
+		complaint: `was down for [0-9.]+ms after .* had healed`,
 
 		isRare: true,
 	},

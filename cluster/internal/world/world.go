@@ -16,6 +16,7 @@ import (
 
 	"vipd/cluster/core"
 	"vipd/cluster/core/membership"
+	"vipd/cluster/loop"
 )
 
 // World is a set of simulated hosts in a network.
@@ -24,7 +25,8 @@ type World struct {
 	began      time.Time
 	journal    *journal
 	background sync.WaitGroup // goroutines that must end before the world does
-	scripts    sync.Map       // from path to Script
+	quiescing  loop.Mutex
+	scripts    sync.Map // from path to Script
 	// isRandomHookRepaired keeps randomHook from failing while the cluster recovers from a random schedule.
 	isRandomHookRepaired atomic.Bool
 
