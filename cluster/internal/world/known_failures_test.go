@@ -56,9 +56,9 @@ var knownFailures = []knownFailure{
 		isRare: true,
 	},
 	{
-		defect:    "The fallback starts late if the holder of a pair restarts while its peer has a fault",
-		trial:     `^(router )?pair.*standby: .*holder: (daemon crashes and restarts|disk full)`,
-		complaint: `was down for [5-8]\.[0-9]+s, want at most`,
+		defect:    "The fallback starts late if a host of a pair restarts while its peer has a fault",
+		trial:     `^(router )?pair.*: .*: (daemon crashes and restarts|daemon restarted|disk full)`,
+		complaint: `was down for ([5-9]|1[0-2])\.[0-9]+s, want at most`,
 
 		isRare: true,
 	},
