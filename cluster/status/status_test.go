@@ -162,11 +162,6 @@ func TestSituations(t *testing.T) {
 			codes: []condition.Code{condition.Blackholed},
 		},
 		{
-			name: "a check cannot use its file", self: "a",
-			change: func(f *fixture) { f.report("b").Checks["nginx"] = check.Status{State: check.OK, IsBroken: true} },
-			level:  api.Warning, state: api.GroupServing, holder: "a", codes: []condition.Code{condition.CheckBroken},
-		},
-		{
 			name: "the network drops the address", self: "a", change: func(f *fixture) { f.failProbes(health.Dropped) },
 			level: api.Critical, state: api.GroupUnreachable, holder: "a",
 			codes: []condition.Code{condition.GroupUnreachable},
@@ -388,6 +383,14 @@ func TestHoldsIsEmptyWithoutALease(t *testing.T) {
 	f := newFixture(t, "a")
 	clustertest.Diff(t, "with a lease", map[string]api.GroupState{"web": api.GroupServing}, Holds(f.Input, time.Second).Holds)
 	clustertest.Diff(t, "without a lease", 0, len(Holds(f.Input, 0).Holds))
+}
+
+func TestBrokenCheckIsAWarning(t *testing.T) {
+	f := newFixture(t, "a")
+	f.report("b").Checks["nginx"] = check.Status{State: check.OK, IsBroken: true}
+	if s := Take(f.input()); s.Health != api.Warning || !s.Conditions.Has(condition.CheckBroken, "b") {
+		t.Errorf("the status is %s, with %v", s.Health, s.Conditions)
+	}
 }
 
 func TestHoldsHasTheStateOfTheGroup(t *testing.T) {

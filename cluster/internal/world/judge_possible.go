@@ -90,5 +90,7 @@ func (h *Host) reachesQuorum(g *state.Group, maxLoss float64) bool {
 
 // remembersItsGrants reports whether a running voter can know what it has granted. Until then, it must not grant anything.
 func (h *Host) remembersItsGrants() bool {
-	return !h.isRestored && time.Since(latest(h.process.startedAt, h.resumed)) > h.world.orders.longestLease
+	const restartsWithin = 5 * time.Second // after its disk has become writable again
+	hasLostWrites := h.isRestored || time.Since(h.diskFreedAt) < restartsWithin
+	return !hasLostWrites && time.Since(latest(h.process.startedAt, h.resumed)) > h.world.orders.longestLease
 }
