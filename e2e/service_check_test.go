@@ -55,10 +55,12 @@ func TestServiceCheck(t *testing.T) {
 	g := harness.Group("web", web4.String()+"/24")
 	g.Nodes = []string{holder.Name, standby.Name}
 	g.Priorities = map[string]int{holder.Name: 110}
+	g.Preempt = false // The drill itself has to bring the group back.
 	g.Checks = []state.CheckUse{{Name: site.Name}}
 	_, err := api.Call(s.Wait(), holder.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{site}})
 	s.Must(err)
 	s.Must(s.AwaitHolder(s.Wait(), "web", holder))
+	s.awaitCheck(site.Name, standby, "ok")
 
 	s.nft(standby, `table inet site {
 		chain input { type filter hook input priority 0; iifname eth0 tcp dport 80 reject with tcp reset; }
@@ -77,9 +79,12 @@ func TestServiceCheck(t *testing.T) {
 	if tolerance := s.status(holder).FaultTolerance; tolerance.Nodes != 0 {
 		s.Errorf("after that drill, the fault tolerance is %+v", tolerance)
 	}
-	s.Await("the history has the time on the standby as downtime", func(context.Context) error {
+	s.Await("the history has the time on the standby as downtime, which ends soon after the silence", func(context.Context) error {
 		events := s.history(holder)
-		if !slices.ContainsFunc(events, func(e state.Event) bool { return e.EndsOutage() && e.Duration > 4*time.Second }) {
+		endsEarly := func(e state.Event) bool {
+			return e.EndsOutage() && e.Duration > 2*time.Second && e.Duration < 5*time.Second
+		}
+		if !slices.ContainsFunc(events, endsEarly) {
 			return fmt.Errorf("events = %+v", events)
 		}
 		return nil

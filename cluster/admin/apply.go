@@ -50,6 +50,7 @@ func (h handler) apply(ctx context.Context, r api.ApplyRequest, prefix string, p
 	if err := h.validate(view, next, r.Force); err != nil {
 		return api.ApplyResult{}, err
 	}
+	next, postponed := forOldestMember(h.input(), next)
 	if r.ReadOnly {
 		// An exact diff would confirm guessed passwords, and the preflight would reveal which files exist on the nodes.
 		return api.ApplyResult{
@@ -83,6 +84,7 @@ func (h handler) apply(ctx context.Context, r api.ApplyRequest, prefix string, p
 			return result, err
 		}
 	}
+	result.Warnings = append(result.Warnings, postponed...)
 	result.Warnings = append(result.Warnings, applyWarnings(view, next.Groups, status.Conditions(h.input()))...)
 	result.Warnings = append(result.Warnings, status.IneffectiveChecks(changedGroups(next, result.Diff), next.Checks)...)
 	if r.DryRun {

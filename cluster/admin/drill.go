@@ -52,7 +52,7 @@ func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPla
 	plan := api.DrillPlan{
 		Node:          current.Groups[i].Holder,
 		Duration:      drill.Duration(view.Profile),
-		Downtime:      view.Profile.FencedGap(),
+		Downtime:      status.DrillDowntime(view.Profile),
 		CrashDowntime: view.Profile.FailoverTime(),
 	}
 	during, afterwards, err := rehearse(ctx, in, plan.Node)
@@ -272,8 +272,8 @@ func addServiceResult(failover *api.DrillFailover, last status.Input) {
 	service := status.ServicesOf(last).Of(g.Name)
 	failover.ServiceChecks = append(failover.ServiceChecks, last.State.ServiceChecks(g)...)
 	failover.Clients = append(failover.Clients, service.Clients...)
-	if service.Problem != "" {
-		failover.Downtime = 0 // The outage has not ended.
+	if service.Problem != "" || service.IsDoubted {
+		failover.Downtime = 0 // The outage may not have ended.
 	}
 }
 

@@ -62,7 +62,7 @@ func (s *Server) CheckLeave() error {
 	if err != nil {
 		return err
 	}
-	return s.handlerFor(running).refuseOutage(running.Self.Node, status.Departure)
+	return s.handlerFor(running).refuseOutage(running.Self.Node, status.Removal)
 }
 
 // refuseOutage returns an error if a group that has a holder now would not be served after the loss of a node.
@@ -77,10 +77,7 @@ func (h handler) refuseOutage(node string, loss status.Loss) error {
 	}
 	remedy := "use --force to proceed anyway"
 	costsQuorum := func(o api.Outage) bool { return strings.HasSuffix(o.Reason, status.NoQuorum) }
-	isDueToPause := func(o api.Outage) bool { return o.Reason == status.FailoverPaused }
 	switch {
-	case slices.ContainsFunc(outages, isDueToPause) && !loss.MovesDuringPause():
-		remedy = fmt.Sprintf("first run `vipctl drain %s` or `vipctl resume`, or %s", node, remedy)
 	case !slices.ContainsFunc(outages, costsQuorum):
 	case len(in.State.Voters.Names) < 3:
 		remedy = "add a witness, set `on_quorum_loss: vrrp`, or " + remedy

@@ -12,7 +12,6 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
-	"vipd/cluster/status"
 )
 
 // Move pins a group to a node, or unpins it. It returns when the node has the group.
@@ -99,7 +98,7 @@ func planMove(view *state.State, fitness placement.Health, r api.MoveRequest, di
 	case diskHung && view.Assignments[r.Group].Holder != r.Node:
 		return state.Move{}, fmt.Errorf("%s cannot take over %s: its disk is hung", r.Node, r.Group)
 	case target.Refused && !ranking[0].Refused:
-		return state.Move{}, fmt.Errorf("%s cannot hold all of %s: %s", r.Node, r.Group, target.Damped)
+		return state.Move{}, fmt.Errorf("%s cannot serve %s properly: %s", r.Node, r.Group, target.Damped)
 	}
 	return state.Move{
 		To:      r.Node,
@@ -135,53 +134,6 @@ func expectedGenerations(view *state.State, g *state.Group) (groups []state.Expe
 		groups = append(groups, state.Expected{Group: name, Generation: view.Assignments[name].Generation})
 	}
 	return groups
-}
-
-// Drain drains or undrains a node. A drain returns when the node has released all its groups, and their scripts have ended.
-func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
-	command := state.Command{Drain: &state.Drain{Node: r.Node, On: r.On}}
-	if r.DryRun {
-		return api.None{}, h.refuseOutage(r.Node, status.Stop)
-	}
-	if !r.On {
-		return api.None{}, h.Proposer.Commit(ctx, command)
-	}
-	if err := h.Proposer.CatchUp(ctx); err != nil {
-		return api.None{}, err
-	}
-	if !r.Force {
-		if err := h.refuseOutage(r.Node, status.Drain); err != nil {
-			return api.None{}, err
-		}
-	}
-	hadGroups := len(h.Replica.View().AssignedTo(r.Node)) > 0
-	if err := h.Proposer.Commit(ctx, command); err != nil {
-		return api.None{}, err
-	}
-	if hadGroups {
-		// A report from before the drain may lack a group that the node has just acquired.
-		drainIndex := h.Replica.View().Index
-		h.awaitMembers(ctx, func(s *state.State) bool {
-			report := h.report(r.Node)
-			return !s.Nodes[r.Node].Live() || report.Applied >= drainIndex
-		})
-	}
-	err := h.Waiter.WaitFor(ctx, func(s *state.State) bool {
-		if left := len(s.AssignedTo(r.Node)); left > 0 {
-			progress(fmt.Sprintf("moving groups off %s (%d left)", r.Node, left))
-			return false
-		}
-		report := h.report(r.Node)
-		if s.Nodes[r.Node].Live() && len(report.Scripts) > 0 {
-			progress("waiting for the scripts on " + r.Node)
-			return false
-		}
-		return !s.Nodes[r.Node].Live() || len(report.Holds) == 0
-	})
-	if err != nil {
-		return api.None{}, fmt.Errorf("%s is drained, but has not released all its groups yet: %w", r.Node, err)
-	}
-	return api.None{}, nil
 }
 
 // HandOver releases all groups of this node, whose host is about to stop its services.

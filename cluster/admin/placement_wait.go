@@ -25,7 +25,7 @@ func (h handler) awaitPlaced(ctx context.Context, result *api.ApplyResult) error
 	}
 	h.awaitMembers(ctx, allHaveActed)
 	err := h.Waiter.WaitFor(ctx, func(s *state.State) (done bool) {
-		result.Unheld, done = h.unheldGroups(s)
+		result.Unheld, done = h.unheldGroups(s, s.Catalog().Names)
 		return done
 	})
 	if err != nil {
@@ -38,11 +38,11 @@ func (h handler) awaitPlaced(ctx context.Context, result *api.ApplyResult) error
 	return nil
 }
 
-// unheldGroups returns the groups that will not get a holder, each as "name: reason". done is false as long as any
-// group may still get one.
-func (h handler) unheldGroups(view *state.State) (unheld []string, done bool) {
+// unheldGroups returns those of the named groups that will not get a holder, each as "name: reason". done is false as
+// long as any of them may still get one.
+func (h handler) unheldGroups(view *state.State, names []string) (unheld []string, done bool) {
 	var unassigned []string
-	for _, name := range view.Catalog().Names {
+	for _, name := range names {
 		g := view.Groups[name]
 		holder := view.Assignments[name].Holder
 		switch {
@@ -99,5 +99,6 @@ func (h handler) isPlaced(view *state.State, g *state.Group) bool {
 	// A virtual router in the state BACKUP is placed although it has no addresses.
 	router, runsRouter := report.Routers[g.Name]
 	isBackup := runsRouter && !router.IsMaster()
-	return a.Holder == "" || isBackup || holds[g.Name] != 0
+	isUnheard := slices.Contains(h.report(h.Self.Node).UDPUnreachable, a.Holder)
+	return a.Holder == "" || isBackup || holds[g.Name] != 0 || (isUnheard && view.WasServed(a))
 }

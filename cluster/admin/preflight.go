@@ -110,11 +110,11 @@ func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 		return nil, err
 	}
 	r := review{view: view, changed: changedGroups(next, diff)}
-	checks := r.checksToTry(next)
+	checks := r.checksToTry(after)
 	requests := preflightRequests(view, r.changed, checks)
 	for node, request := range requests {
 		request.Checks = slices.DeleteFunc(slices.Clone(checks), func(c state.Check) bool {
-			return !after.UsedOn(node, c.Name)
+			return !r.mayTry(after, &c, node, h.report(node).Holds)
 		})
 		requests[node] = request
 	}
@@ -134,6 +134,7 @@ func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 	for _, g := range r.changed {
 		ranking := placement.Rank(after, fitness, &g, holders)
 		r.checkCandidates(&g, ranking)
+		r.checkService(after, &g)
 		r.checkScripts(&g)
 		r.checkSubnets(&g)
 		if holder := cmp.Or(targets[g.Name], after.Assignments[g.Name].Holder); holder != "" {
@@ -158,24 +159,6 @@ func changedGroups(next spec.Spec, diff spec.Diff) (changed []state.Group) {
 		}
 	}
 	return changed
-}
-
-// checksToTry returns the new and changed checks of groups that have a holder now. The checks of a new group are not
-// tried, because its service may be started later. Nor are service checks, which never leave a group without a holder.
-func (r *review) checksToTry(next spec.Spec) (checks []state.Check) {
-	guardsHeldGroup := map[string]bool{}
-	for _, g := range r.changed {
-		for _, use := range g.Checks {
-			guardsHeldGroup[use.Name] = guardsHeldGroup[use.Name] || r.holderOf(&g) != ""
-		}
-	}
-	for _, c := range next.Checks {
-		current := r.view.Checks[c.Name]
-		if guardsHeldGroup[c.Name] && c.About != state.AboutService && (current == nil || !current.Same(&c)) {
-			checks = append(checks, c)
-		}
-	}
-	return checks
 }
 
 // holderOf returns the current holder of a proposed group, or "" if it has none or is new.

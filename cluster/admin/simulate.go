@@ -136,7 +136,13 @@ func applyAssumptions(assumed *state.State, node string, report *health.Report, 
 		host, responded := hosts[node]
 		for name := range assumed.Checks {
 			if result, tried := host.Checks[name]; tried {
+				// A new check that passes nowhere is a mistake, so the holder gets no credit for keeping its groups.
+				result.Scope = check.Own
+				if assumed.Checks[name].About == state.AboutOutside && !hosts.passSomewhere(name) {
+					result.Scope = check.Shared
+				}
 				checks[name] = result
+				report.Holds = nil
 			} else if _, ran := checks[name]; !ran {
 				checks[name] = check.Status{State: check.OK}
 			}
@@ -150,9 +156,26 @@ func applyAssumptions(assumed *state.State, node string, report *health.Report, 
 	}
 	for _, failing := range r.ChecksFail {
 		if failing.Node == node {
-			checks[failing.Check] = check.Status{State: check.Failing, Since: time.Now(), Text: "assumed", Holder: node}
+			scope := assumedScope(assumed, r, failing.Check)
+			checks[failing.Check] = check.Status{State: check.Failing, Scope: scope, Since: time.Now(), Text: "assumed", Holder: node}
 		}
 	}
+}
+
+// assumedScope returns whether a check that a request assumes to fail would still pass on some node.
+func assumedScope(assumed *state.State, r api.SimulateRequest, name string) check.Scope {
+	others := assumed.Running()
+	for _, failing := range r.ChecksFail {
+		if failing.Check == name {
+			delete(others, failing.Node)
+		}
+	}
+	for node := range others {
+		if assumed.UsedOn(node, name) {
+			return check.Own
+		}
+	}
+	return check.Shared
 }
 
 // remainingVoters counts the live voters that are not in down.

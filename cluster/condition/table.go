@@ -199,12 +199,6 @@ var table = []Definition{
 		Remedy:  "If the check has not passed by the end of its `start_period`, the group moves to another node.",
 	},
 	{
-		Code: ServiceUnreachable, Severity: Critical,
-		Message: "The service of {group} works on {node}, but not from the other hosts",
-		Remedy: "Check the firewall of {node} and the MTU of its switch port. This does not move the group; " +
-			"`vipctl move {group} NODE` does.",
-	},
-	{
 		Code: AddressInUse, Severity: Critical,
 		Message: "Another host is using an address of {group}",
 		Remedy: "Remove the address from that host; the switch's MAC address table shows its port. If the network " +
@@ -231,6 +225,13 @@ var table = []Definition{
 		Remedy: "Try the address from a client. Only another host on the group's network can test it, so start one, " +
 			"or check that the switch connects them (VLAN). If the hosts are isolated from each other on purpose, " +
 			"set `probe: false` for the group.",
+	},
+	{
+		Code: ServiceUnreachable, Severity: Warning,
+		Message: "The service of {group} works on {node}, but its check fails from the other hosts",
+		Remedy: "Try the service from a client. If that fails too, check the firewall of {node} and the MTU of its switch port; " +
+			"`vipctl move {group} NODE` moves the group. Otherwise let the service admit the other hosts, exempt the " +
+			"address from their own NAT rules, or point the check at 127.0.0.1.",
 	},
 	{
 		Code: AttachUnverified, Severity: Warning,
@@ -407,7 +408,7 @@ var table = []Definition{
 	},
 	{
 		Code: ServiceFailed, Severity: Warning,
-		Message: "The service of {group} did not work when {node} last held it, and is untested there since",
+		Message: "A service check of {group} failed when {node} last held it, and is untested there since",
 		Remedy: "Repair the service or the firewall on {node}. `vipctl drill {group}` tests it again. " +
 			"Otherwise {node} is the last choice until the group's `damping` time has passed.",
 	},
@@ -419,8 +420,8 @@ var table = []Definition{
 	{
 		Code: PrepareFailed, Severity: Warning,
 		Message: "The prepare script of {group} failed on {node}",
-		Remedy: "`journalctl -u vipd` on {node} has the script's output. {node} is the last choice for the group " +
-			"until the script succeeds there; run `vipctl move {group} {node}` to try again.",
+		Remedy: "`journalctl -u vipd` on {node} has the script's output. `vipctl drill {group}` tests it again. " +
+			"Otherwise {node} is the last choice until the group's `damping` time has passed.",
 	},
 	{
 		Code: ReleaseFailed, Severity: Warning,

@@ -76,6 +76,8 @@ type Options struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// QueryRouters calls [vrrprouter.Predecessors.Reported] on another member.
 	QueryRouters func(context.Context, *state.Node, state.Process) (map[string]vrrprouter.ReportedRouters, error)
+	// RetestOn calls [check.Monitor.Retest] on another host.
+	RetestOn func(context.Context, *state.Node, state.Check) (passes bool, err error)
 	// SendConnections calls [tickle.Tickler.Receive] on another host.
 	SendConnections func(context.Context, *state.Node, []tickle.Part) error
 }
@@ -134,6 +136,7 @@ func New(o Options) *Control {
 		Log:           o.Log,
 		Replica:       c.core.Raft,
 		Proposer:      c.core.Log,
+		Health:        c.Health,
 		Silence:       c.core.Network.Silence,
 		StatusChanged: &c.Outdated,
 	})
@@ -159,13 +162,14 @@ func (c *Control) addHealth() {
 		Host:           c.core.Host,
 		Bonds:          o.Links,
 		Connect:        o.Kernel.Connect,
+		Peers:          checkPeers{c},
 		HolderOf:       func(group string) string { return c.Health.Cluster().HolderOf(group) },
 		HoldersChanged: &c.Health.Changed,
 		Metrics:        o.Metrics,
 		OnChange:       outdated,
 	})
 	c.udpProbe = probe.NewUDP(probe.UDPOptions{Node: self.Node, Clock: o.Clock, Replica: c.core.Raft, OnChange: outdated})
-	c.tcpProbe = probe.NewTCP(probe.TCPOptions{Self: self, Replica: c.core.Raft, Dial: o.Dial, OnChange: outdated})
+	c.tcpProbe = probe.NewTCP(probe.TCPOptions{Self: self, Replica: c.core.Raft, Dial: o.Dial, Returned: c.returned, OnChange: outdated})
 	c.paths = probe.NewPaths(probe.PathsOptions{
 		Node: self.Node, Replica: c.core.Raft, PathTo: o.Kernel.PathTo, OnChange: outdated,
 	})
@@ -255,10 +259,4 @@ func (c *Control) Receive(messages []promise.Message) {
 		}
 	}
 	c.udpProbe.Receive(messages)
-}
-
-// SetStopping makes the node hand over all its groups and tell the leader to give it no more, or ends that.
-func (c *Control) SetStopping(stopping bool) {
-	c.Addresses.SetStopping(stopping)
-	c.reporter.SetStopping(stopping)
 }

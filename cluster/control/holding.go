@@ -3,6 +3,7 @@ package control
 import (
 	"maps"
 	"net"
+	"slices"
 	"time"
 
 	"vipd/cluster/condition"
@@ -123,7 +124,9 @@ func (c *Control) addHooks() {
 		Registry: c.options.Metrics,
 		HasLease: c.core.Lease.HasLease,
 		Fitness: func(view *state.State) placement.NodeHealth {
-			return c.Health.Cluster().Assuming(view, nil).OwnHealth()
+			standby := c.Health.Cluster().Own()
+			standby.Holds = nil // The report may still list a group that the node has just given up.
+			return standby.Health(view)
 		},
 		Triggers:      []*loop.Topic{c.core.Lease.Changes(), &c.Health.HealthChanged},
 		StatusChanged: &c.Outdated,
@@ -131,6 +134,7 @@ func (c *Control) addHooks() {
 	c.attacher = hook.NewAttacher(hook.AttacherOptions{
 		Node:          c.core.Self.Node,
 		Log:           c.options.Log,
+		Clock:         c.options.Clock,
 		Replica:       c.core.Raft,
 		Holder:        c.Addresses,
 		Scripts:       c.scripts(),
@@ -175,6 +179,7 @@ func (c *Control) reportHolding(report *health.Report) {
 	held := c.Addresses.Status()
 	report.SpecIndex = held.SpecIndex
 	report.Holds = held.Groups
+	report.Released = held.Released
 	report.Scripts = map[string]string{}
 	for group, handover := range held.Handovers {
 		report.Scripts[group] = handover.Script()
@@ -193,7 +198,7 @@ func (c *Control) reportHolding(report *health.Report) {
 		report.AttachFailed[group] = failure
 	}
 	report.ServiceFailures = held.ServiceFailures
-	report.Flaps = held.OnProbation
+	report.Flaps = slices.Concat(held.OnProbation, attach.OnProbation)
 	missing := c.missing.Problems()
 	maps.DeleteFunc(missing, func(group, _ string) bool {
 		// A node that has the group needs the script no more, and must not lose the group over it.
@@ -201,7 +206,12 @@ func (c *Control) reportHolding(report *health.Report) {
 	})
 	report.GroupProblems = merge(routers.Obstacles, missing, held.Ineligible)
 	report.Refused = merge(held.Refused, attach.Refused)
-	report.Avoided = merge(c.avoidedWhileBooting(), held.Avoided, attach.Avoided, c.Drills.Avoided())
+	report.Avoided = merge(c.avoidedWhileBooting(), held.Avoided, c.Drills.Avoided())
+	for _, group := range slices.Sorted(maps.Keys(merge(report.Refused, held.Avoided))) {
+		if held.Groups[group] == 0 {
+			report.Untested = append(report.Untested, group)
+		}
+	}
 
 	report.Conditions = append(report.Conditions, c.fenceConditions()...)
 	// One cause often affects every group, so each list is cut to keep the report within a datagram.

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"slices"
 	"time"
 
 	"vipd/cluster/condition"
@@ -55,16 +56,22 @@ func (c *Control) addProbes(report *health.Report) {
 	}
 	report.TCPUnreachable = c.tcpProbe.Unreachable()
 	report.UDPUnreachable = c.udpProbe.Unreachable()
-	report.Returned = c.udpProbe.Returned()
+	report.Returned = slices.DeleteFunc(c.returned(), func(member string) bool { return slices.Contains(report.TCPUnreachable, member) })
 	report.RoutedThrough = c.paths.ThroughGroups()
 	report.FailedProbes = c.vipProbe.Failures()
 
 	segments := c.segmentProbe.Status()
 	report.MissingHellos = segments.MissingHellos
 	report.LossyHellos = segments.LossyHellos
+	report.LosesFrames = segments.LosesFrames
 	report.NeighborTests = segments.NeighborTests
 	report.IsolatedOn = map[string]time.Duration{}
 	for iface, since := range segments.IsolatedSince {
 		report.IsolatedOn[iface] = time.Since(since)
 	}
+}
+
+// returned returns the members whose datagrams arrive although the log does not have them as running, sorted.
+func (c *Control) returned() []string {
+	return slices.Compact(slices.Sorted(slices.Values(append(c.udpProbe.Returned(), c.Health.Cluster().Returned()...))))
 }

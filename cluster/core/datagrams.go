@@ -54,8 +54,13 @@ func (s leaseSender) Send(to string, message promise.Message) {
 type network struct{ core *Core }
 
 func (n network) SendReport(report promise.ReportMessage) {
-	if !n.core.silenced.Load() {
-		n.core.broadcast(report)
+	switch c := n.core; {
+	case c.silenced.Load():
+	case c.View().Cluster == "" && c.hadState && c.Clock.Now().Sub(c.OpenedAt) > aloneAfter:
+		// The leader does not reach this node. A voter that hears it can take the leadership over.
+		c.Peers.SendToSaved(report)
+	default:
+		c.broadcast(report)
 	}
 }
 

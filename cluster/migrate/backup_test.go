@@ -11,8 +11,7 @@ import (
 
 func TestReleasedBackups(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release) {
-		want, err := spec.Parse("specification.yaml", r.file(t, "specification.yaml"))
-		check(t, err)
+		want := r.specification(t)
 		want.Revision = 0
 		complete, err := ParseBackup("complete", r.file(t, "complete.backup"))
 		check(t, err)

@@ -31,8 +31,7 @@ var equateAddresses = cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})
 // Each directory yields what its own release said about the cluster.
 func TestReleasedDirectories(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release) {
-		wantSpec, err := spec.Parse("specification.yaml", r.file(t, "specification.yaml"))
-		check(t, err)
+		wantSpec := r.specification(t)
 		var wantProfile state.Profile
 		check(t, json.Unmarshal(r.file(t, "profile.json"), &wantProfile))
 		for _, node := range []string{"node1", "node2", "node3"} {

@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"io/fs"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
+	"vipd/cluster/spec"
 	"vipd/storage"
 )
 
@@ -47,6 +49,19 @@ func (r release) file(t *testing.T, name string) []byte {
 	data, err := fs.ReadFile(r, name)
 	check(t, err)
 	return data
+}
+
+// specification returns what the release's specification meant to that release, where an http check expected 200 by default.
+func (r release) specification(t *testing.T) spec.Spec {
+	t.Helper()
+	s, err := spec.Parse("specification.yaml", r.file(t, "specification.yaml"))
+	check(t, err)
+	for _, c := range s.Checks {
+		if c.HTTP != nil && c.HTTP.Status == 0 {
+			c.HTTP.Status = http.StatusOK
+		}
+	}
+	return s
 }
 
 // dataDir returns the path of a copy of a node's data directory.

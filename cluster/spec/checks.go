@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/miekg/dns"
+	"golang.org/x/net/http/httpguts"
 
 	"vipd/cluster/core/state"
 )
@@ -128,6 +129,9 @@ func (c *checker) http(key string, h *state.HTTPCheck) {
 			"use an endpoint that needs no password")
 	case strings.HasSuffix(h.URL, "?"+NotShown):
 		c.doc.Add(key, "the query was redacted", "fill it in, or run `vipctl get` as a user with write access")
+	}
+	if h.Host != "" && (!httpguts.ValidHostHeader(h.Host) || strings.HasSuffix(h.Host, ":")) {
+		c.doc.Add(key+".host", fmt.Sprintf("%q is not a host name", Short(h.Host)), "write it as www.example.org, without http://")
 	}
 	if h.Certificate == "" {
 		return

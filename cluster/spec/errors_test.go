@@ -28,7 +28,7 @@ const goodAddress = "addresses: [10.0.0.1/24]\n"
 
 const groupKeys = "known keys: name, interface, addresses, priority, priorities, preempt, preempt_delay, " +
 	"link_weight, on_quorum_loss, guard, routed, probe, vrrp, checks, together, apart, nodes, selector, balance, " +
-	"damping, routes, rules, notify, attach, prepare, release, keep_connections"
+	"damping, routes, rules, notify, attach, prepare, release, keep_connections, on_shared_failure"
 
 func TestParseRejects(t *testing.T) {
 	tests := []struct{ name, in, want string }{

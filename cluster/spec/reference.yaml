@@ -69,6 +69,11 @@ groups:
   checks:
   - nginx
   - {name: uplink, weight: 30}
+  # What happens while an http, tcp, dns or process check fails on every host. With keep, the holder
+  # goes on serving and status is critical. With release, no node serves, as with keepalived. Other
+  # checks, and those with `about: role`, always release. Default: keep, or release with routed or
+  # a vrrp section
+  on_shared_failure: keep
   # How much a node's priority drops for each missing link of a bond that carries the addresses. By
   # default, a missing link costs 10 when a new holder is chosen, but never causes a move.
   link_weight: 20
@@ -163,7 +168,8 @@ checks:
 - name: nginx
   # Succeeds if the URL responds with the expected status. The long form accepts:
   #   url          the URL
-  #   status       the expected status. Default: 200
+  #   host         the virtual host, for the Host header and TLS. Default: the host in the URL
+  #   status       the expected status. Default: 200 to 399, or only 200 with `about: role` or reverse
   #   follow       true follows redirects
   #   insecure     true skips the verification of the server's certificate
   #   certificate  a PEM file with a client certificate and its key, readable by the user vipd
@@ -187,8 +193,9 @@ checks:
   reverse: false
   # Whether the check counts as failing until its first result. Default: false
   init_fail: true
-  # What a failure means. Default: outside for ping and arp, otherwise host
-  #   host     the node is unhealthy
+  # What a failure means. Default: outside for ping and arp, service for a check without a weight
+  # that connects to an address of its group, otherwise host
+  #   host     the node is unhealthy; see on_shared_failure
   #   service  the service is down. The check counts only on the holder, and takes no weight
   #   role     the node is healthy, but lacks a role such as database primary. No response is a fault
   #   outside  something like the gateway may be down; ignored if the check fails on all nodes

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"vipd/cluster/core/state"
@@ -45,9 +46,26 @@ func TestSpecificationsOfFormerReleases(t *testing.T) {
 		for name, file := range map[string]string{"written": saved.Written, "printed": saved.Printed} {
 			parsed, err := Parse(name, []byte(file))
 			frozen.Must(t, err)
+			if !strings.Contains(saved.Written, "on_shared_failure") {
+				restoreEarlierDefaults(&parsed)
+			}
 			frozen.Equal(t, "the meaning of the "+name+" file", saved.Meaning, parsed)
 		}
 	})
+}
+
+// restoreEarlierDefaults undoes the two defaults that changed with command version 3. The changelog has their upgrade steps.
+func restoreEarlierDefaults(s *Spec) {
+	for _, c := range s.Checks {
+		if c.HTTP != nil && c.HTTP.Status == 0 {
+			c.HTTP.Status = 200
+		}
+	}
+	for i, g := range s.Groups {
+		if g.FallsBack() {
+			s.Groups[i].OnSharedFailure = ""
+		}
+	}
 }
 
 func TestBackupFieldsOfFormerReleases(t *testing.T) {

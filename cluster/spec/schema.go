@@ -42,7 +42,7 @@ var (
 var rules = Rules{
 	"checks[].name":           PlainName("a check name").Required("add `name: haproxy`"),
 	"checks[].process.name":   {Missing: "write the name of a process, as in `process: haproxy`"},
-	"checks[].http.status":    {Min: 100, Max: 599, Default: 200}, // RFC 9110 section 15
+	"checks[].http.status":    {Min: 100, Max: 599}, // RFC 9110 section 15
 	"checks[].dns.name":       {Missing: "write the name to look up, as in `dns: example.org`"},
 	"checks[].dns.server":     {Default: "127.0.0.1"},
 	"checks[].dns.type":       {OneOf: []any{"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"}, Default: "A"},
@@ -75,10 +75,7 @@ var rules = Rules{
 	"checks[].about": {
 		OneOf: []any{string(state.AboutHost), string(state.AboutService), string(state.AboutRole), string(state.AboutOutside)},
 		Default: func(in Ancestors) any {
-			if c := Enclosing[state.Check](in); c.Ping != nil || c.ARP != nil {
-				return string(state.AboutOutside)
-			}
-			return string(state.AboutHost)
+			return string(defaultAbout(Enclosing[state.Check](in), Enclosing[Spec](in).Groups))
 		},
 	},
 	"checks[].init_fail": {Default: false},
@@ -109,9 +106,10 @@ var rules = Rules{
 	}},
 	"groups[].preempt_delay": {Min: time.Duration(0), Max: 1000 * time.Second, Default: time.Duration(0),
 		Remedy: "use 0s to 1000s"}, // as in keepalived
-	"groups[].link_weight":    {Min: 0, Max: 253, Remedy: "use 0 to 253; 0 ignores missing links as long as one works"},
-	"groups[].on_quorum_loss": {OneOf: []any{"release", string(state.QuorumLossVRRP)}, Default: "release"},
-	"groups[].guard":          {OneOf: []any{"all", string(state.GuardARP)}, Default: "all"},
+	"groups[].link_weight":       {Min: 0, Max: 253, Remedy: "use 0 to 253; 0 ignores missing links as long as one works"},
+	"groups[].on_quorum_loss":    {OneOf: []any{"release", string(state.QuorumLossVRRP)}, Default: "release"},
+	"groups[].on_shared_failure": {OneOf: []any{string(state.SharedFailureKeep), string(state.SharedFailureRelease)}},
+	"groups[].guard":             {OneOf: []any{"all", string(state.GuardARP)}, Default: "all"},
 	"groups[].probe": {Default: func(in Ancestors) any {
 		g := Enclosing[state.Group](in)
 		return g.Attach == nil && !g.Routed // Cloud networks reply to ARP for any address they know.
@@ -146,6 +144,34 @@ var rules = Rules{
 	"groups[].prepare.timeout":  hookTimeout,
 	"groups[].release.timeout":  hookTimeout,
 	"groups[].keep_connections": {Default: false},
+}
+
+// defaultAbout returns what the failure of a check means if the user has not said so.
+func defaultAbout(c *state.Check, groups []state.Group) state.About {
+	switch {
+	case c.Ping != nil || c.ARP != nil:
+		return state.AboutOutside
+	case testsOwnAddress(c, groups):
+		return state.AboutService
+	}
+	return state.AboutHost
+}
+
+// testsOwnAddress reports whether a check connects to an address of a group that uses it, and has no key that rules out a
+// service check. Such a check tests the holder, whichever host runs it.
+func testsOwnAddress(c *state.Check, groups []state.Group) (found bool) {
+	if _, connects := c.Target(); !connects || c.Weight != 0 || c.Reverse || c.InitFail {
+		return false
+	}
+	for i := range groups {
+		for _, use := range groups[i].Checks {
+			if use.Name == c.Name && (use.Weight != 0 || use.Reverse) {
+				return false
+			}
+			found = found || (use.Name == c.Name && c.Targets(&groups[i]))
+		}
+	}
+	return found
 }
 
 // usedCheck returns the check that a group refers to. For an undefined check, which checker reports, it returns a zero

@@ -30,6 +30,7 @@ groups:
   preempt_delay: 1s
   link_weight: 1
   on_quorum_loss: release
+  on_shared_failure: keep
   guard: all
   together: a
   apart: {set: b}

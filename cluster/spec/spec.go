@@ -92,6 +92,7 @@ func addFallbackRouters(groups []state.Group) {
 		}
 		taken[id] = true
 		g.VRRP = &state.VRRP{RouterID: id, AdvertInt: time.Second}
+		g.OnSharedFailure = cmp.Or(g.OnSharedFailure, state.SharedFailureKeep) // No router outside the cluster shares this one.
 		for _, ip := range g.IPs() {
 			if ip.Is4() != first.Is4() { // An advert has one address family, but the whole group follows the router.
 				g.VRRP.Excluded = append(g.VRRP.Excluded, ip)

@@ -7,6 +7,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/core/lease"
+	"vipd/cluster/core/state"
 )
 
 // A node in a drill is judged like any other that has failed. This file applies the label, and allows for the one
@@ -48,6 +49,11 @@ func (c *cluster) servedWhileSilent(node string) time.Duration {
 	if !c.State.Drill.Rehearses(node) {
 		return 0
 	}
-	profile := c.State.Profile
-	return lease.FenceTimeout(profile.Lease) - profile.Margin
+	return fenceOpenFor(c.State.Profile)
 }
+
+// DrillDowntime returns the part of a failover in which the old holder's fence may already be closed.
+func DrillDowntime(p state.Profile) time.Duration { return p.FailoverTime() - fenceOpenFor(p) }
+
+// fenceOpenFor returns for how long the kernel is certain to keep serving after a renewal.
+func fenceOpenFor(p state.Profile) time.Duration { return lease.FenceTimeout(p.Lease) - p.Margin }

@@ -41,7 +41,7 @@ var stateFor = map[condition.Code]api.GroupState{
 	condition.AttachFailed:       api.GroupUnreachable,
 	condition.FenceClosed:        api.GroupUnreachable,
 	condition.ServiceFailing:     api.GroupDegraded,
-	condition.ServiceUnreachable: api.GroupUnreachable,
+	condition.ServiceUnreachable: api.GroupUnverified,
 	condition.ServiceStarting:    api.GroupDegraded,
 	condition.AddressConflict:    api.GroupUnverified,
 	condition.GroupUnverified:    api.GroupUnverified,

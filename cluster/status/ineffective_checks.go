@@ -13,11 +13,16 @@ import (
 )
 
 // IneffectiveChecks returns a warning for each weighted check whose failure on the preferred node would leave its group
-// there. It needs no cluster: it asks placement what would happen on the nodes that each group names.
+// there, and for each that needs the group's own address. It needs no cluster: it asks placement what would happen on the nodes that each group names.
 func IneffectiveChecks(groups []state.Group, checks []state.Check) (warnings []string) {
 	for _, g := range groups {
 		for _, use := range g.Checks {
 			i := slices.IndexFunc(checks, func(c state.Check) bool { return c.Name == use.Name })
+			if i >= 0 && checks[i].About != state.AboutService && checks[i].Targets(&g) {
+				warnings = append(warnings, fmt.Sprintf("check %s connects to an address of %s, so it tests the holder from every "+
+					"host and can never move the group; use 127.0.0.1, or `about: service`", use.Name, g.Name))
+				continue
+			}
 			// A file check multiplies its weight by the number in the file, which can be as large as necessary.
 			if i < 0 || use.Weight == 0 || checks[i].File != "" {
 				continue
@@ -61,7 +66,7 @@ func staysOn(g state.Group, use state.CheckUse, c state.Check) string {
 		for _, node := range nodes {
 			result := check.Status{State: check.OK}
 			if (node == failing) != use.Reverse { // A reversed check counts against a node when it passes.
-				result.State = check.Failing
+				result = check.Status{State: check.Failing, Scope: check.Own}
 			}
 			report := health.Report{Incarnation: node, Interfaces: interfaces, Checks: map[string]check.Status{c.Name: result}}
 			all[node] = report.Health(view)

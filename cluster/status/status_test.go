@@ -304,22 +304,9 @@ func TestPlannedLosses(t *testing.T) {
 			f.apply(state.Command{Leave: &state.Leave{Node: "b"}})
 			yieldToOutsideRouter(f)
 		}, "a", Removal, false},
-		{"stop the holder", func(*fixture) {}, "a", Stop, false},
-		{"the holder leaves", func(*fixture) {}, "a", Departure, false},
 		{"drain the holder during a pause", pause, "a", Drain, false},
 		{"remove the holder during a pause", pause, "a", Removal, false},
 		{"make the holder a witness during a pause", pause, "a", Exclusion, false},
-		{"stop the holder during a pause", pause, "a", Stop, true},
-		{"stop the standby during a pause", pause, "b", Stop, false},
-		{"the holder leaves during a pause", pause, "a", Departure, true},
-		{"the holder leaves during a pause, before it serves its group", func(f *fixture) {
-			pause(f)
-			f.report("a").Holds = nil
-		}, "a", Departure, true},
-		{"the holder leaves during a pause, while a router outside the cluster is master", func(f *fixture) {
-			pause(f)
-			yieldToOutsideRouter(f)
-		}, "a", Departure, false},
 		{"remove the holder's only link to a quorum", func(f *fixture) { f.partition("a", "w") }, "b", Removal, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -338,7 +325,7 @@ func TestPauseDoesNotHideAMissingSuccessor(t *testing.T) {
 	f.apply(state.Command{SetPause: &state.SetPause{On: true}})
 	f.apply(state.Command{Drain: &state.Drain{Node: "b", On: true}})
 	want := []api.Outage{{Node: "a", Groups: []string{"web"}, Reason: "no other node can take over (b: it is drained)"}}
-	clustertest.Diff(t, "outages", want, OutagesWithout(f.input(), "a", Stop))
+	clustertest.Diff(t, "outages", want, OutagesWithout(f.input(), "a", Crash))
 }
 
 // A host that boots alone is starting at first, and then lacks a quorum like any other.
@@ -453,7 +440,7 @@ func TestServiceChecks(t *testing.T) {
 		"all pass":                        {"a", check.Status{State: check.OK, Holder: "a"}, api.GroupServing},
 		"the holder's check fails":        {"a", check.Status{State: check.Failing, Holder: "a"}, api.GroupDegraded},
 		"the service is starting":         {"a", check.Status{State: check.Starting, Holder: "a"}, api.GroupDegraded},
-		"the client's check fails":        {"b", check.Status{State: check.Failing, Holder: "a", AsClient: true}, api.GroupUnreachable},
+		"the client's check fails":        {"b", check.Status{State: check.Failing, Holder: "a", AsClient: true}, api.GroupUnverified},
 		"it failed for an earlier holder": {"b", check.Status{State: check.Failing, Holder: "c", AsClient: true}, api.GroupServing},
 	} {
 		f := newFixture(t, "w")

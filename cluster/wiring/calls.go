@@ -40,3 +40,9 @@ func (m *Member) routersOn(
 func (m *Member) sendConnections(ctx context.Context, to *state.Node, parts []tickle.Part) error {
 	return m.HostCalls.Call(ctx, to.Address, "connections", parts, nil)
 }
+
+// retestOn has another host run a check. A witness must not see the check's arguments.
+func (m *Member) retestOn(ctx context.Context, peer *state.Node, c state.Check) (passes bool, err error) {
+	err = m.HostCalls.Call(ctx, peer.Address, "retest", c, &passes)
+	return passes, err
+}

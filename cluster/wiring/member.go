@@ -55,6 +55,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 		HasAddress:      o.Network.HasAddress,
 		Dial:            o.Dial,
 		QueryRouters:    m.routersOn,
+		RetestOn:        m.retestOn,
 		SendConnections: m.sendConnections,
 	})
 	m.History = history.New(history.Options{
@@ -62,6 +63,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 		Replica:       m.Raft,
 		Proposer:      m.services.Log,
 		Lease:         m.Lease,
+		Gate:          m.Gate,
 		Clock:         m.Clock,
 		Log:           m.Log,
 		Health:        m.Control.Health,
@@ -72,6 +74,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 	m.ServeHosts("preflight", trust.HandleCall(m.Preflight))
 	m.ServeHosts("drill-hooks", trust.HandleCall(m.drillHooks))
 	m.ServeHosts("routers", trust.HandleCall(m.routers))
+	m.ServeHosts("retest", trust.HandleCall(m.Control.Checks.Retest))
 	m.ServeHosts("connections", trust.HandleCall(m.Control.Tickler.Receive))
 	if err := m.Start(m.Control.Receive); err != nil {
 		m.metrics.Close()

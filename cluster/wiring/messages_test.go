@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
+	"vipd/cluster/control/check"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/tickle"
 	"vipd/cluster/core/membership"
@@ -38,6 +39,7 @@ var messages = map[string]any{
 	"abort-rotation":  (*rotation.Rotator).Abort,
 	"propose":         (*proposer.Proposer).Receive,
 	"preflight":       (*Member).Preflight,
+	"retest":          (*check.Monitor).Retest,
 	"drill-hooks":     (*Member).drillHooks,
 	"log-state":       membership.LogState{},
 	"new":             membership.DiscoveryResponse{},

@@ -47,7 +47,7 @@ func (m *Member) ReleaseGroups(ctx context.Context, progress api.Progress) error
 		progress("handing over " + strings.Join(held, ", "))
 	}
 	m.Lease.ExtendUntil(0)
-	m.Control.SetStopping(true)
+	m.Control.HandOver(ctx)
 	// Without a quorum no release is acknowledged, and the leases simply expire.
 	for !m.Control.Addresses.HasReleasedAll() || (m.HasLease() && !m.Lease.Status().Settled) {
 		if !loop.Sleep(ctx, time.Millisecond) {
@@ -59,7 +59,7 @@ func (m *Member) ReleaseGroups(ctx context.Context, progress api.Progress) error
 
 // handOver releases all addresses, tells the cluster that this daemon is stopping, and transfers leadership.
 func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
-	m.setStopping(true)
+	m.Core.SetStopping(true)
 	if err := m.ReleaseGroups(ctx, progress); err != nil {
 		return err
 	}
@@ -81,11 +81,6 @@ func (m *Member) handOverConnections(ctx context.Context) {
 	if err := m.Control.Connections.AwaitHandover(ctx); err != nil {
 		m.Log.Debug("stopping before the TCP connections were closed", "error", err)
 	}
-}
-
-func (m *Member) setStopping(stopping bool) {
-	m.Core.SetStopping(stopping)
-	m.Control.SetStopping(stopping)
 }
 
 // announceStop commits that this daemon is stopping, and transfers leadership. It gives up when quorum is lost.
@@ -137,7 +132,8 @@ func (m *Member) Leave(ctx context.Context, progress api.Progress) error {
 		err = m.proposeLeave(ctx, progress)
 	}
 	if err != nil {
-		m.setStopping(false)
+		m.Core.SetStopping(false)
+		m.Control.SetStopping(false)
 		return err
 	}
 	for {

@@ -57,12 +57,12 @@ func (c *ctl) drainCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Move all groups away from a node, for maintenance",
-		Long: `drain moves all groups off a node, and returns when the node holds nothing. The node gets no groups
-until vipctl undrain. It remains a member and keeps voting.
+		Long: `drain moves all groups off a node, and returns when other nodes serve them. It fails if one of them
+is down then. The node gets no groups until vipctl undrain. It remains a member and keeps voting.
 
 drain refuses if a group would be down once you stop the node: because no other node is eligible,
 reachable and passing its checks, or because the other voters would have no quorum. --force drains
-the node anyway.`,
+the node anyway, and only warns of the groups that are down.`,
 		Example: "  vipctl drain n1 && ssh n1 apt-get upgrade\n  vipctl undrain n1",
 	}, &r, func(api.None, paint) string {
 		if r.DryRun {
@@ -95,8 +95,8 @@ func (c *ctl) pauseCommand() *cobra.Command {
 passed. It returns when the running nodes know about the pause, and waits at most two seconds for a
 node that hangs.
 
-WHILE THE CLUSTER IS PAUSED, NO NODE TAKES OVER FROM A HOLDER THAT FAILS OR STOPS. Its groups stay
-down until it returns or you move them. Leases still prevent split brain.
+WHILE THE CLUSTER IS PAUSED, NO NODE TAKES OVER FROM A HOLDER THAT FAILS. Its groups stay down until
+it returns or you move them. A holder that is stopped or rebooted cleanly still hands them over.
 
 vipctl move and vipctl drain keep working, also for the groups of a failed holder, and new groups
 still get a holder.

@@ -28,8 +28,10 @@ group preempts, the first eligible node takes it from a holder with a lower prio
 Some nodes rank last, whatever their priority:
   - a node that has lost the group twice within a minute, until it has been stable for the group's damping time
     (vipctl move overrides this)
+  - a node on which a service check or the probes of the group have failed, for the same time
+  - a node whose check fails, if it passes on no other node
   - a node whose kernel rejects an address of the group
-  - a node whose interface has received nothing since its link came up
+  - a node whose interface loses frames, or has received nothing since its link came up
   - a node that holds a group that must be kept apart from this one
 
 Among nodes of equal rank, the holder comes first, then the node with the fewest groups.`,

@@ -53,7 +53,7 @@ func TestDNS(t *testing.T) {
 		{state.DNSCheck{Name: "up.example", Server: "127.0.0.1:1", Type: "A"}, time.Minute, "connection refused"},
 		{state.DNSCheck{Name: "silent.example", Server: server, Type: "A"}, 10 * time.Millisecond, "timed out"},
 	} {
-		runWithTimeout(t.Context(), tt.timeout, dnsRunner(tt.check), func(o outcome) {
+		taskOf(state.Check{Timeout: tt.timeout}, dnsRunner(tt.check)).runOnce(t.Context(), func(o outcome) {
 			if o.OK != (tt.failure == "") || !strings.Contains(o.Text, tt.failure) {
 				t.Errorf("%+v: got %+v, want the failure %q", tt.check, o, tt.failure)
 			}

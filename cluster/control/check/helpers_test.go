@@ -59,3 +59,7 @@ func notifications(m *Monitor) <-chan struct{} {
 }
 
 var connect = platform.HostKernel(clustertest.Quiet()).Connect
+
+func taskOf(c state.Check, run runFunc) *task {
+	return &task{job: job{check: c}, run: run, turn: make(chan struct{}, 1)}
+}

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"vipd/cluster/core/state"
 	"vipd/cluster/script"
@@ -17,7 +19,8 @@ import (
 // httpRunner requests a URL and checks the status code. Each run opens a new connection, because a reused one would not
 // show whether the service still accepts connections.
 func httpRunner(connect ConnectFunc, h state.HTTPCheck) runFunc {
-	config := &tls.Config{InsecureSkipVerify: h.Insecure}
+	virtualHost := url.URL{Host: h.Host}
+	config := &tls.Config{InsecureSkipVerify: h.Insecure, ServerName: virtualHost.Hostname()}
 	if h.Certificate != "" {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			// Load the certificate in each run, so that a renewed one takes effect.
@@ -42,6 +45,7 @@ func httpRunner(connect ConnectFunc, h state.HTTPCheck) runFunc {
 		if err != nil {
 			return failed(err)
 		}
+		request.Host = cmp.Or(h.Host, request.Host)
 		request.Header.Set("User-Agent", "vipd")
 		response, err := client.Do(request)
 		if urlErr, ok := errors.AsType[*url.Error](err); ok {
@@ -51,8 +55,8 @@ func httpRunner(connect ConnectFunc, h state.HTTPCheck) runFunc {
 			return outcome{Text: script.OneLine(err.Error()), NoResponse: true}
 		}
 		defer response.Body.Close()
-		if response.StatusCode != h.Status {
-			return outcome{Text: fmt.Sprintf("got status %s, want %d", script.OneLine(response.Status), h.Status)}
+		if want, isWanted := wantedStatus(h, response.StatusCode); !isWanted {
+			return outcome{Text: fmt.Sprintf("got status %s, want %s", script.OneLine(response.Status), want)}
 		}
 		// A truncated body is a failure, too.
 		if _, err := io.CopyN(io.Discard, response.Body, maxBody); err != nil && !errors.Is(err, io.EOF) {
@@ -60,6 +64,14 @@ func httpRunner(connect ConnectFunc, h state.HTTPCheck) runFunc {
 		}
 		return outcome{OK: true, Text: script.OneLine(response.Status)}
 	}
+}
+
+// wantedStatus describes the statuses that a check accepts, and reports whether got is one of them.
+func wantedStatus(h state.HTTPCheck, got int) (want string, isWanted bool) {
+	if h.Status != 0 {
+		return strconv.Itoa(h.Status), got == h.Status
+	}
+	return "200 to 399", got >= http.StatusOK && got < http.StatusBadRequest
 }
 
 const maxBody = 1 << 20 // how many bytes of a response are read

@@ -58,6 +58,11 @@ func TestHTTP(t *testing.T) {
 		w.Header().Set("Content-Length", "1000")
 		fmt.Fprint(w, "half")
 	})
+	mux.HandleFunc("example.com/site", func(w http.ResponseWriter, r *http.Request) {
+		if r.TLS != nil && r.TLS.ServerName != "example.com" {
+			w.WriteHeader(http.StatusMisdirectedRequest)
+		}
+	})
 	plain := httptest.NewServer(mux)
 	secure := httptest.NewTLSServer(mux)
 	defer plain.Close()
@@ -73,6 +78,10 @@ func TestHTTP(t *testing.T) {
 		{state.HTTPCheck{URL: plain.URL + "/none", Status: 404}, true, ""},
 		{state.HTTPCheck{URL: plain.URL + "/away", Status: 200}, false, "got status 302"},
 		{state.HTTPCheck{URL: plain.URL + "/away", Status: 200, Follow: true}, true, ""},
+		{state.HTTPCheck{URL: plain.URL + "/away"}, true, "302"},
+		{state.HTTPCheck{URL: plain.URL + "/site"}, false, "got status 404 Not Found, want 200 to 399"},
+		{state.HTTPCheck{URL: plain.URL + "/site", Host: "example.com"}, true, ""},
+		{state.HTTPCheck{URL: secure.URL + "/site", Host: "example.com:443", Insecure: true}, true, ""},
 		{state.HTTPCheck{URL: plain.URL + "/broken", Status: 200}, false, "unexpected EOF"},
 		{state.HTTPCheck{URL: secure.URL + "/ok", Status: 200}, false, "certificate"},
 		{state.HTTPCheck{URL: secure.URL + "/ok", Status: 200, Insecure: true}, true, ""},

@@ -31,6 +31,7 @@ type Options struct {
 	Host    Host
 	Bonds   Bonds
 	Connect ConnectFunc
+	Peers   Peers
 	// HolderOf returns the node that serves a group now, or "". It is called only for groups with a service check.
 	HolderOf func(group string) string
 	// HoldersChanged is notified when a result of HolderOf may have changed.
@@ -78,6 +79,8 @@ func (j job) continues(next job) bool {
 // task is a check that is being repeated.
 type task struct {
 	job
+	run    runFunc
+	turn   chan struct{} // is full during a run, because runs must not overlap
 	result *debouncer
 	cancel context.CancelFunc
 }
@@ -112,7 +115,7 @@ func (m *Monitor) jobs(view *state.State) map[string]job {
 		switch {
 		case !view.UsedOn(m.opts.Node, name):
 		case c.About != state.AboutService:
-			jobs[name] = job{check: *c}
+			jobs[name] = job{check: view.CheckToRun(name)}
 		default:
 			if j := m.serviceJob(view, c); j.holder != "" {
 				jobs[name] = j
@@ -125,7 +128,8 @@ func (m *Monitor) jobs(view *state.State) map[string]job {
 // serviceJob returns how this node runs a service check: as the holder of some of its groups, or else as a client. The job
 // has no holder if there is nothing to test.
 func (m *Monitor) serviceJob(view *state.State, c *state.Check) job {
-	own, asClient := job{check: *c}, job{check: *c}
+	own := job{check: view.CheckToRun(c.Name)}
+	asClient := own
 	for _, g := range view.Catalog().ByCheck[c.Name] {
 		switch holder := m.opts.HolderOf(g.Name); {
 		case holder == m.opts.Node:
@@ -183,26 +187,28 @@ func (m *Monitor) set(ctx context.Context, wanted map[string]job) {
 func (m *Monitor) start(ctx context.Context, name string, j job, now time.Time) *task {
 	c := j.check
 	ctx, cancel := context.WithCancel(ctx)
-	t := &task{job: j, result: newDebouncer(c, now), cancel: cancel}
+	t := &task{job: j, turn: make(chan struct{}, 1), result: newDebouncer(c, now), cancel: cancel}
 	t.result.Holder = j.holder
 	t.result.AsClient = j.holder != "" && j.holder != m.opts.Node
 	if !t.result.AsClient {
 		t.result.startBy = now.Add(c.StartPeriod)
 	}
 	run := m.runFuncOf(c)
-	timed := func(ctx context.Context) outcome {
+	t.run = func(ctx context.Context) outcome {
 		timer := prometheus.NewTimer(prometheus.ObserverFunc(m.duration.WithLabelValues(name).Set))
 		defer timer.ObserveDuration()
 		return run(ctx)
 	}
-	m.runs.Go(func() {
-		repeat(ctx, c, now, timed, func(o outcome) { m.record(ctx, name, t, o) })
-	})
+	m.runs.Go(func() { t.repeat(ctx, now, func(o outcome) { m.record(ctx, name, t, o) }) })
 	return t
 }
 
 // record applies the outcome of a run, unless the task was canceled in the meantime.
 func (m *Monitor) record(ctx context.Context, name string, t *task, o outcome) {
+	// Only the caller's goroutine changes the result, so it may be read without the lock.
+	if t.result.wouldFail(o) && m.opts.Replica.View().IsEverCompared(name) {
+		o.Scope = scopeOf(ctx, m.opts.Peers, t.check, time.Since(o.Began), t.result.Scope)
+	}
 	m.mu.Lock()
 	changed := ctx.Err() == nil && t.result.add(time.Now(), o)
 	status := t.result.Status
@@ -230,44 +236,4 @@ func (m *Monitor) Once(ctx context.Context, checks []state.Check) map[string]Sta
 		}
 	}
 	return statuses
-}
-
-// repeat starts a run at due and then once per interval, and passes each outcome to record. Runs never overlap. repeat
-// returns when ctx has ended and the last run has returned.
-func repeat(ctx context.Context, c state.Check, due time.Time, run runFunc, record func(outcome)) {
-	for {
-		runWithTimeout(ctx, c.Timeout, run, record)
-		// The schedule does not drift with the duration of the runs. Missed runs are skipped.
-		for !due.After(time.Now()) {
-			due = due.Add(c.Interval)
-		}
-		if !loop.Sleep(ctx, time.Until(due)) {
-			return
-		}
-	}
-}
-
-// runWithTimeout records a failure as soon as the timeout expires, but returns only when the run has returned. A script
-// that ignores SIGTERM takes two more seconds.
-func runWithTimeout(ctx context.Context, timeout time.Duration, run runFunc, record func(outcome)) {
-	began := time.Now()
-	runCtx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	var running sync.WaitGroup
-	defer running.Wait()
-	finished := make(chan outcome, 1)
-	running.Go(func() { finished <- run(runCtx) })
-
-	var o outcome
-	select {
-	case o = <-finished:
-	case <-runCtx.Done():
-	}
-	if runCtx.Err() != nil {
-		o = outcome{Text: "timed out after " + timeout.String(), NoResponse: true}
-	}
-	o.Began = began
-	if ctx.Err() == nil {
-		record(o)
-	}
 }

@@ -17,6 +17,8 @@ type Status struct {
 	NoResponse bool `json:"no_response,omitempty"`
 	// IsBroken is set if the last run could not find out what it should, and has passed for lack of a result.
 	IsBroken bool `json:"broken,omitempty"`
+	// Scope says whether a check that is Failing passes on another host.
+	Scope Scope `json:"scope,omitempty"`
 	// FailingFor is the time since the start of the last successful run, and 0 unless the check is Failing or Starting.
 	// Unlike Since, it does not depend on synchronized clocks.
 	FailingFor time.Duration `json:"failing_for,omitempty"`
@@ -52,7 +54,8 @@ type outcome struct {
 	Text  string
 	// NoResponse marks a failure that cannot be the reply of a healthy service.
 	NoResponse bool
-	IsBroken   bool // see Status
+	IsBroken   bool  // see Status
+	Scope      Scope // set only if the debouncer wouldFail
 	// Began is when the run began.
 	Began time.Time
 }
@@ -77,12 +80,20 @@ func newDebouncer(c state.Check, now time.Time) *debouncer {
 	d.passedAt = now.Add(-c.Interval) // Whatever the first run finds may have begun before it.
 	if c.InitFail {
 		d.State = Failing
+		d.Scope = Own
 		d.Text = "it has not run yet"
 	}
 	return d
 }
 
-// add applies an outcome and reports whether State, Value, NoResponse or IsBroken changed.
+// wouldFail reports whether an outcome is a failure after which the check would be Failing.
+func (d *debouncer) wouldFail(o outcome) bool {
+	next := *d
+	next.add(o.Began, o)
+	return !o.OK && next.State == Failing
+}
+
+// add applies an outcome, and reports whether more has changed than the text.
 func (d *debouncer) add(now time.Time, o outcome) bool {
 	before := d.Status
 	d.Value = o.Value
@@ -113,6 +124,9 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 		d.passedAt = o.Began
 		d.hasPassed = true
 	}
+	if !o.OK || d.State != Failing { // A success that is not enough for rise leaves the scope as it is.
+		d.Scope = o.Scope
+	}
 	d.silences++
 	if !o.NoResponse {
 		d.silences = 0
@@ -120,7 +134,8 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 	isFirstSilence := o.NoResponse && before.State != Failing
 	d.NoResponse = d.State == Failing && (d.silences >= d.fall || isFirstSilence || before.NoResponse && o.NoResponse)
 	d.hasRun = observed != Starting
-	return d.State != before.State || d.Value != before.Value || d.NoResponse != before.NoResponse || d.IsBroken != before.IsBroken
+	before.Text = d.Text
+	return d.Status != before
 }
 
 // statusAt returns the status at a time.

@@ -49,7 +49,7 @@ func play(t *testing.T, timeout time.Duration, runs ...fakeRun) (log string) {
 				return outcome{OK: true}
 			}
 		}
-		repeat(ctx, state.Check{Interval: 2 * time.Second, Timeout: timeout}, began, run, func(o outcome) {
+		taskOf(state.Check{Interval: 2 * time.Second, Timeout: timeout}, run).repeat(ctx, began, func(o outcome) {
 			if !o.OK {
 				note(o.Text)
 			}

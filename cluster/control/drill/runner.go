@@ -15,7 +15,6 @@ package drill
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -71,6 +70,7 @@ type Options struct {
 	Log      *slog.Logger
 	Replica  consensus.Replica
 	Proposer consensus.Proposer
+	Health   *health.Store
 	// Silence drops this node's outgoing renewals and reports, or stops doing so.
 	Silence func(bool)
 	// StatusChanged is notified when the node should send a new report.
@@ -123,7 +123,7 @@ func (r *Runner) step(ctx context.Context) time.Duration {
 		return loop.UntilWoken
 	case drill.Index == r.done:
 	case drill.Incarnation == self.Incarnation:
-		r.carryOut(ctx, drill)
+		defer r.takeBack(ctx, r.carryOut(ctx, drill))
 	case drill.Node != self.Node: // A new process does not wait for the drill of its predecessor.
 		r.awaitEnd(ctx, drill)
 	}
@@ -158,10 +158,11 @@ func (r *Runner) awaitEnd(ctx context.Context, drill *state.Drill) {
 	_ = loop.Await(ctx, func() (bool, error) { return !r.isRunning(drill), nil }, r.opts.Replica.Commits().Later())
 }
 
-// carryOut silences the node, and returns when the outcome of the drill is known.
-func (r *Runner) carryOut(ctx context.Context, drill *state.Drill) {
-	view := r.opts.Replica.View()
-	ctx, cancel := context.WithTimeout(ctx, Timeout(view, drill.Groups))
+// carryOut silences the node, and returns when the outcome of the drill is known. doubted has the groups that clients may not
+// reach on their new holders.
+func (r *Runner) carryOut(ctx context.Context, drill *state.Drill) (doubted []string) {
+	before := r.opts.Health.Cluster()
+	ctx, cancel := context.WithTimeout(ctx, Timeout(before.State, drill.Groups))
 	defer cancel()
 
 	r.opts.Log.Warn("drill started; suspending lease renewals", "for", drill.Duration, "groups", drill.Groups)
@@ -170,52 +171,11 @@ func (r *Runner) carryOut(ctx context.Context, drill *state.Drill) {
 	r.returnedFrom.Store(drill.Index)
 	r.setSilent(false)
 	r.opts.Log.Info("drill: resuming lease renewals")
-	r.observe(ctx, drill, testTime(view, drill.Groups))
+	return r.observe(ctx, drill, before)
 }
 
 func (r *Runner) setSilent(silent bool) {
 	r.silent.Store(silent)
 	r.opts.Silence(silent)
 	r.opts.StatusChanged.Notify()
-}
-
-// observe returns when the drill's groups are served again and have been tested for testTime, or when ctx ends.
-func (r *Runner) observe(ctx context.Context, drill *state.Drill, testTime time.Duration) {
-	settled := func() (bool, error) { return !r.isRunning(drill) || allServed(r.opts.Replica.View(), drill), nil }
-	commits := r.opts.Replica.Commits().Later()
-	if loop.Await(ctx, settled, commits) == nil && testTime > 0 && loop.Sleep(ctx, testTime) {
-		_ = loop.Await(ctx, settled, commits) // A failed probe moves the group again. A timeout just ends the drill.
-	}
-}
-
-// allServed reports whether the holder of each group of a drill has begun to serve it since the drill started.
-func allServed(view *state.State, drill *state.Drill) bool {
-	servedAt := map[string]uint64{} // the generation, by group
-	for _, e := range drill.Events(view) {
-		if !e.ServedSince().IsZero() {
-			servedAt[e.Group] = e.Generation
-		}
-	}
-	return !slices.ContainsFunc(drill.Groups, func(group string) bool {
-		a := view.Assignments[group]
-		return a != nil && servedAt[group] != a.Generation
-	})
-}
-
-// testTime returns how long probes and service checks take to find a fault of the groups' new holders, or 0 if there are
-// none. A firewall that drops packets shows only when a check times out.
-func testTime(view *state.State, groups []string) (longest time.Duration) {
-	for _, name := range groups {
-		g := view.Groups[name]
-		if g == nil {
-			continue
-		}
-		if g.Probe {
-			longest = max(longest, probeTime)
-		}
-		for _, check := range view.ServiceChecks(g) {
-			longest = max(longest, probeTime, view.Checks[check].Timeout+reportTime)
-		}
-	}
-	return longest
 }

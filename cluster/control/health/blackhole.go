@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -10,7 +11,7 @@ import (
 )
 
 // Blackhole records that no prober could reach a group while this node held it. The node remembers that until it holds
-// the group again and is reachable, or the verdict ends; see [Probations].
+// the group again and is reachable, or the verdict ends; see [Probation].
 type Blackhole struct {
 	Generation uint64 `json:"generation"` // of the assignment under which the node held the group
 	Why        string `json:"why"`
@@ -24,43 +25,33 @@ type Blackhole struct {
 // The probers need some seconds to detect and report a failure.
 const blackholeClearTime = 10 * time.Second
 
-// blackholes are the groups that were unreachable on this node, by name.
+// blackholes are the groups that were unreachable on this node, and have not been reachable on it since, by name.
 type blackholes map[string]*blackholeState
 
 type blackholeState struct {
 	Blackhole
+	probation    Probation
+	hasEnded     bool            // the verdict no longer counts, and only the probation remains
 	failingSince promise.Instant // zero unless the group is unreachable here now
-	failedAt     promise.Instant // when the probes were last known to fail
 	passingSince promise.Instant // zero unless the group is here and no probe fails
 }
 
 // update applies the current probe results and returns the entries for this node's report.
-func (b blackholes) update(
-	view *state.State, self string, reports map[string]Report, probations Probations, now promise.Instant,
-) map[string]Blackhole {
+func (b blackholes) update(view *state.State, self string, reports map[string]Report, now promise.Instant) map[string]Blackhole {
 	verdicts := ProbeVerdicts(view, reports)
 	maps.DeleteFunc(verdicts, func(_ string, verdict *ProbeVerdict) bool { return verdict.Holder != self })
 	for group, verdict := range verdicts {
 		if verdict.IsBlackholed() {
 			b.detect(group, view.Assignments[group].Generation, verdict, now)
-			probations.Fail(group, view.Assignments[group].Generation, now)
-		}
-	}
-
-	for group, last := range probations {
-		// A retest has passed if the node has held the group for long enough without a new verdict.
-		a := view.Assignments[group]
-		if a != nil && a.Holder == self && a.Generation != last.generation && b[group] == nil && time.Since(a.Since) >= blackholeClearTime {
-			delete(probations, group)
 		}
 	}
 
 	entries := map[string]Blackhole{}
 	for group, entry := range b {
-		// The verdict ends as soon as the group is reassigned, but this node holds the group until the handover.
+		// The probers' verdict ends as soon as the group is reassigned or released, but its next holder needs to know of it.
 		assignment := view.Assignments[group]
-		handingOver := entry.failingSince != 0 && assignment != nil && assignment.Holder != self &&
-			now.Sub(entry.failedAt) < MaxReportAge
+		isLeaving := assignment != nil && (assignment.Holder != self || reports[self].Holds[group] == 0)
+		handingOver := entry.failingSince != 0 && isLeaving && now.Sub(entry.probation.failedAt) < MaxReportAge
 		if verdicts[group].IsBlackholed() || handingOver {
 			entry.For = now.Sub(entry.failingSince)
 		} else {
@@ -71,13 +62,8 @@ func (b blackholes) update(
 		switch {
 		case assignment == nil || !view.Groups[group].Probe:
 			delete(b, group)
-			delete(probations, group)
-		case !probations.HasVerdict(view.Groups[group], now) && reports[assignment.Holder].Blackholed[group].For == 0:
-			// While the group fails on its new holder too, a retest would only pass it back and forth.
-			delete(b, group)
-		case assignment.Holder != self && entry.Everywhere && !elsewhere:
+		case assignment.Holder != self && entry.Everywhere && !elsewhere && !entry.hasEnded:
 			delete(b, group) // the network dropped the group on every node, and has been repaired
-			delete(probations, group)
 		case assignment.Holder != self:
 			entry.Everywhere = elsewhere
 			entry.passingSince = 0
@@ -87,13 +73,27 @@ func (b blackholes) update(
 			entry.passingSince = now
 		case now.Sub(entry.passingSince) >= blackholeClearTime:
 			delete(b, group)
-			delete(probations, group)
 		}
-		if b[group] != nil {
+		if b[group] == nil {
+			continue
+		}
+		// While the group fails on its new holder too, a retest would only pass it back and forth.
+		stillCounts := entry.probation.HasVerdict(view.Groups[group], now) || reports[assignment.Holder].Blackholed[group].For != 0
+		if entry.hasEnded = entry.hasEnded || !stillCounts; !entry.hasEnded {
 			entries[group] = entry.Blackhole
 		}
 	}
 	return entries
+}
+
+// waiting returns the groups whose verdict has ended, but for which this node must not ask for a retest yet.
+func (b blackholes) waiting(view *state.State, now promise.Instant) (groups []string) {
+	for group, entry := range b {
+		if entry.hasEnded && entry.probation.IsWaiting(view.Groups[group], now) {
+			groups = append(groups, group)
+		}
+	}
+	return groups
 }
 
 // lacksProber reports whether no node can probe some address of a group, so that the absence of failures proves nothing.
@@ -105,14 +105,11 @@ func lacksProber(view *state.State, reports map[string]Report, group *state.Grou
 
 // detect records that a group is unreachable on this node.
 func (b blackholes) detect(group string, generation uint64, verdict *ProbeVerdict, now promise.Instant) {
-	since := now.Add(-verdict.DetectionTime)
-	if known := b[group]; known != nil && known.failingSince != 0 {
-		since = known.failingSince
-	}
+	known := cmp.Or(b[group], &blackholeState{})
 	b[group] = &blackholeState{
 		Blackhole:    Blackhole{Generation: generation, Why: verdict.String(), Everywhere: len(verdict.BlackholedOn) > 0},
-		failingSince: since,
-		failedAt:     now,
+		probation:    known.probation.Failed(generation, now),
+		failingSince: cmp.Or(known.failingSince, now.Add(-verdict.DetectionTime)),
 	}
 }
 

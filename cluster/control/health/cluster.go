@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"net"
@@ -93,52 +94,63 @@ func (c Cluster) Assuming(view *state.State, change func(node string, report *Re
 
 // Health returns the fitness of all nodes that have reported.
 func (c Cluster) Health() placement.Health {
-	outside := c.failingEverywhere()
 	all := make(placement.Health, len(c.reports))
-	for node := range c.reports {
-		report := c.Report(node)
-		report.Outside = outside
+	for node, report := range c.Reports() {
 		all[node] = report.Health(c.State)
 		if report.NoLease {
 			dampWithoutLease(c.State, node, all[node])
 		}
 	}
+	c.dampLagging(all)
 	return all
 }
 
+// dampLagging makes a node the last choice for a group that it has lost without knowing. Such a node does not follow the log,
+// so it would not learn of another assignment either, nor damp itself for flapping.
+func (c Cluster) dampLagging(all placement.Health) {
+	for group, a := range c.State.Assignments {
+		for _, loss := range a.Losses {
+			if report := c.reports[loss.Node].Report; report != nil && report.KnownLosses != 0 && loss.Generation >= report.KnownLosses {
+				all[loss.Node].Damped[group] = "it does not follow the cluster's log"
+			}
+		}
+	}
+}
+
 // OwnHealth returns this node's fitness for each group. Before the first report, it is unknown for all groups.
-func (c Cluster) OwnHealth() placement.NodeHealth { return c.forScoring(c.Self).Health(c.State) }
+func (c Cluster) OwnHealth() placement.NodeHealth { return c.Own().Health(c.State) }
 
 // HealthFor returns a node's fitness for some of the groups.
 func (c Cluster) HealthFor(node string, groups map[string]*state.Group) placement.NodeHealth {
-	return c.forScoring(node).HealthFor(c.State, groups)
+	return c.Report(node).HealthFor(c.State, groups)
 }
 
-func (c Cluster) forScoring(node string) Report {
-	report := c.Report(node)
-	report.Outside = c.failingEverywhere()
-	return report
-}
-
-// failingEverywhere returns the checks with `about: outside` that fail on all nodes that run them. Such a failure is
-// not the fault of any node, and no group would be better off elsewhere.
-func (c Cluster) failingEverywhere() map[string]bool {
-	outside := map[string]bool{}
-	for name, spec := range c.State.Checks {
-		if spec.About == state.AboutOutside && c.failsOnAll(name) {
-			outside[name] = true
+// CheckStates implements [check.Peers.States]. Without a lease, this node cannot know which peers are running.
+func (c Cluster) CheckStates(name string) map[string]check.State {
+	own := c.Own()
+	states := map[string]check.State{}
+	for peer, node := range c.State.Nodes {
+		switch {
+		case peer == c.Self || !c.State.UsedOn(peer, name) || (!node.Live() && !own.NoLease):
+		case !c.IsCurrent(peer) || slices.Contains(own.UDPUnreachable, peer):
+			states[peer] = ""
+		default:
+			states[peer] = cmp.Or(c.Report(peer).Checks[name].State, check.Waiting)
 		}
 	}
-	return outside
+	return states
 }
 
-func (c Cluster) failsOnAll(name string) bool {
-	for node := range c.State.Running() {
-		if c.Report(node).Checks[name].State != check.Failing && c.State.UsedOn(node, name) {
-			return false
+// Returned returns the members that report without a lease although the log does not have them as running. A host that has
+// booted can do no more than that until it reaches a leader.
+func (c Cluster) Returned() (members []string) {
+	for name, node := range c.State.Nodes {
+		report := c.Report(name)
+		if name != c.Self && !node.Live() && !node.Leaving && c.IsCurrent(name) && report.NoLease && !report.Stopping {
+			members = append(members, name)
 		}
 	}
-	return true
+	return members
 }
 
 // HolderOf returns the node whose current report says that it serves a group, or "". Right after a failover two reports

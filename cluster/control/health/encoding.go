@@ -17,8 +17,8 @@ const (
 	maxUnpacked = 4 << 20
 )
 
-// encode returns the report as JSON. A report that exceeds a frame is compressed, because some networks drop IP
-// fragments. If it is still too large for a datagram, the lists that do not affect placement are truncated.
+// encode returns the report as JSON. A report that exceeds a frame is compressed. If it is still too large, the
+// lists that do not affect placement are truncated.
 func (r Report) encode() []byte {
 	if body := r.pack(); len(body) <= maxPacked {
 		return body

@@ -19,25 +19,6 @@ func (r Report) Health(view *state.State) placement.NodeHealth {
 	return r.HealthFor(view, view.Groups)
 }
 
-// HealthWithoutQuorum is like Health, for a node that cannot compare its results with those of its peers. A failing check about
-// something outside may then be failing everywhere, so it only makes the node the last resort.
-func (r Report) HealthWithoutQuorum(view *state.State) placement.NodeHealth {
-	excluding := map[string]string{} // by group
-	r.Outside = map[string]bool{}
-	for name, g := range view.Catalog().Checked {
-		for _, use := range g.Checks {
-			status := r.Checks[use.Name]
-			if view.Checks[use.Name].About == state.AboutOutside && status.State == check.Failing && use.Excludes(true) {
-				r.Outside[use.Name] = true
-				excluding[name] = describeFailure(use.Name, status)
-			}
-		}
-	}
-	h := r.Health(view)
-	maps.Copy(h.Refused, excluding)
-	return h
-}
-
 // HasWorkingInterface reports whether the node has reported on an interface, and has found no problem with it.
 func (r Report) HasWorkingInterface(name string) bool {
 	problem, reported := r.Interfaces[name]
@@ -53,7 +34,7 @@ func (r Report) hasOnlyChecks(view *state.State) bool {
 		}
 	}
 	problems := len(r.GroupProblems) + len(r.Avoided) + len(r.Blackholed) + len(r.NoIPv6) + len(r.Ports) +
-		len(r.IsolatedOn) + len(r.NoTraffic) + len(r.Degraded)
+		len(r.IsolatedOn) + len(r.NoTraffic) + len(r.Degraded) + len(r.LosesFrames)
 	return problems == 0 && !r.Disk.Hangs
 }
 
@@ -157,6 +138,9 @@ func (r Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
 		if _, isolated := r.IsolatedOn[name]; isolated {
 			h.Refused[g.Name] = "it is isolated from the other nodes on its interface " + name
 		}
+		if slices.Contains(r.LosesFrames, name) {
+			h.Damped[g.Name] = "frames get lost on its interface " + name
+		}
 		if since, found := r.NoTraffic[name]; found {
 			h.Damped[g.Name] = fmt.Sprintf("its interface %s has had its carrier for %d s, and has received nothing yet",
 				name, since)
@@ -175,9 +159,8 @@ func (r Report) scoreChecks(view *state.State, g *state.Group, h placement.NodeH
 			if status.State == check.Failing && r.Holds[g.Name] != 0 && !status.AsClient {
 				h.Refused[g.Name] = describeFailure(u.Name, status)
 			}
-		case r.Outside[u.Name]:
-			adjust(h, g.Name, placement.Adjustment{},
-				fmt.Sprintf("check %s fails on all nodes, so it does not count", u.Name))
+		case status.State == check.Failing && view.IsCompared(g, u):
+			r.scoreCompared(c, u, g.Name, h)
 		case status.State != check.OK && status.State != check.Failing:
 			h.Unknown[g.Name] = fmt.Sprintf("it has not run check %s yet", u.Name)
 		case c.File != "" && status.State == check.OK:
@@ -185,6 +168,21 @@ func (r Report) scoreChecks(view *state.State, g *state.Group, h placement.NodeH
 		default:
 			scoreResult(c, u, status, g.Name, h)
 		}
+	}
+}
+
+// scoreCompared applies a failure that counts only as far as another host is better. It never leaves a group without a holder.
+func (r Report) scoreCompared(c *state.Check, u state.CheckUse, group string, h placement.NodeHealth) {
+	switch status := r.Checks[u.Name]; {
+	case status.Scope == check.Shared:
+		// The node loses no group, but nothing says that it would serve one better than its holder does.
+		by, _ := u.Adds(false)
+		adjust(h, group, placement.Adjustment{By: by}, fmt.Sprintf("check %s fails on all nodes, so it does not count", u.Name))
+		h.Damped[group] = describeFailure(u.Name, status)
+	case u.Weight == 0 && (status.Scope == check.Unknown || r.Holds[group] != 0):
+		h.Refused[group] = describeFailure(u.Name, status)
+	default:
+		scoreResult(c, u, status, group, h)
 	}
 }
 

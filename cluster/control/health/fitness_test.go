@@ -115,7 +115,7 @@ func reversed(u state.CheckUse) state.CheckUse {
 func TestChecksAdjustPriority(t *testing.T) {
 	type results = map[string]check.Status
 	ok := results{"nginx": {State: check.OK}}
-	fails := results{"nginx": {State: check.Failing, Text: "no such process"}}
+	fails := results{"nginx": {State: check.Failing, Scope: check.Own, Text: "no such process"}}
 	number := func(n int) results { return results{"maintenance": {State: check.OK, Value: n}} }
 	nginx := func(weight int) state.CheckUse { return state.CheckUse{Name: "nginx", Weight: weight} }
 	file := func(weight int) state.CheckUse { return state.CheckUse{Name: "maintenance", Weight: weight} }

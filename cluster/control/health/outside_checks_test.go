@@ -12,7 +12,7 @@ import (
 
 // What a failing check means depends on what it is about: the host, a role that another node has, or something outside.
 func TestFailingCheckByAbout(t *testing.T) {
-	const ok, fails, waiting = `"ok"`, `"failing"`, `"waiting"`
+	const ok, fails, shared, unknown = `"ok"`, `"failing","scope":"own"`, `"failing","scope":"shared"`, `"failing"`
 	for _, tt := range []struct {
 		name      string
 		about     state.About
@@ -22,13 +22,13 @@ func TestFailingCheckByAbout(t *testing.T) {
 		failing   map[string]bool // nodes on which the check is listed as failing
 	}{
 		{"host: fails on two", state.AboutHost, ok, fails, fails, set("a"), nil, set("b", "c")},
-		{"host: fails on all", "", fails, fails, fails, nil, nil, set("a", "b", "c")},
+		{"host: fails on all", "", shared, shared, shared, set("a", "b", "c"), nil, set("a", "b", "c")},
 		{"role: one primary", state.AboutRole, ok, fails, fails, set("a"), set("b", "c"), nil},
-		{"role: no primary", state.AboutRole, fails, fails, fails, nil, set("a", "b", "c"), nil},
+		{"role: no primary", state.AboutRole, shared, shared, shared, nil, set("a", "b", "c"), nil},
 		{"outside: fails on one", state.AboutOutside, ok, ok, fails, set("a", "b"), nil, set("c")},
 		{"outside: fails on two", state.AboutOutside, ok, fails, fails, set("a"), nil, set("b", "c")},
-		{"outside: fails on all", state.AboutOutside, fails, fails, fails, set("a", "b", "c"), nil, set("a", "b", "c")},
-		{"outside: one has no result yet", state.AboutOutside, waiting, fails, fails, nil, nil, set("b", "c")},
+		{"outside: fails on all", state.AboutOutside, shared, shared, shared, set("a", "b", "c"), nil, set("a", "b", "c")},
+		{"outside: the peers are not heard", state.AboutOutside, unknown, fails, fails, set("a"), nil, set("a", "b", "c")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			x := clustertest.CheckNamed("x")

@@ -11,11 +11,11 @@ import (
 // Every verdict ends after the damping time. Only the wait before the next retest grows.
 func TestProbation(t *testing.T) {
 	g := clustertest.Group("web", "10.0.0.1/24")
-	p := Probations{}
-	var now promise.Instant
+	var p Probation
+	now := promise.Instant(1)
 	for generation, wait := range []time.Duration{time.Minute, 2 * time.Minute, 4 * time.Minute} {
-		p.Fail("web", uint64(generation), now)
-		p.Fail("web", uint64(generation), now) // The same tenure counts once.
+		p = p.Failed(uint64(generation), now)
+		p = p.Failed(uint64(generation), now) // The same tenure counts once.
 		clustertest.Diff(t, "verdict", []bool{true, false},
 			[]bool{p.HasVerdict(&g, now.Add(time.Minute-1)), p.HasVerdict(&g, now.Add(time.Minute))})
 		clustertest.Diff(t, "waiting", []bool{true, false}, []bool{p.IsWaiting(&g, now.Add(wait-1)), p.IsWaiting(&g, now.Add(wait))})

@@ -121,7 +121,6 @@ func TestVerdict(t *testing.T) {
 func TestBlackholedGroupMovesOnce(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")
 	first, second := blackholes{}, blackholes{}
-	probations := []Probations{{}, {}}
 	var now promise.Instant
 	step := func(what string, aRefused, bRefused, aDamped, bDamped bool) {
 		t.Helper()
@@ -129,7 +128,7 @@ func TestBlackholedGroupMovesOnce(t *testing.T) {
 		for i, memory := range []blackholes{first, second} {
 			node := []string{"a", "b"}[i]
 			sent := reports[node]
-			sent.Blackholed = memory.update(view, node, reports, probations[i], now)
+			sent.Blackholed = memory.update(view, node, reports, now)
 			reports[node] = sent
 		}
 		for node, want := range map[string][]bool{"a": {aRefused, aDamped}, "b": {bRefused, bDamped}} {
@@ -167,12 +166,11 @@ func withoutFailedProbes(a Report) Report {
 func TestBlackholeIsRememberedUntilReachable(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")
 	memory := blackholes{}
-	probations := Probations{}
 	reports["b"], reports["c"] = withFailedProbe(reports["b"], "a", Dropped), withFailedProbe(reports["c"], "a", Dropped)
-	memory.update(view, "a", reports, probations, 1)
+	memory.update(view, "a", reports, 1)
 	reports["b"], reports["c"] = withoutFailedProbes(reports["b"]), withoutFailedProbes(reports["c"])
 	remembered := func(now time.Duration) int {
-		return len(memory.update(view, "a", reports, probations, promise.Instant(now)))
+		return len(memory.update(view, "a", reports, promise.Instant(now)))
 	}
 	for range 2 {
 		view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"))

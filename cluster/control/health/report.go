@@ -19,6 +19,8 @@ type Report struct {
 	Incarnation string `json:"-"`
 	// Applied is the index of the node's replicated state.
 	Applied uint64 `json:"applied"`
+	// KnownLosses is one more than the generation of the node's newest [state.Loss] in that state.
+	KnownLosses uint64 `json:"known_losses,omitempty"`
 	// Paused is set if moves are paused in the node's state.
 	Paused bool `json:"paused,omitempty"`
 	// StartupWait is set while the node would grant no address as a voter. Only the node knows how long that lasts.
@@ -30,6 +32,8 @@ type Report struct {
 	SpecIndex uint64 `json:"spec_index,omitempty"`
 	// Holds maps each group of which the node has at least one address to the generation of its assignment.
 	Holds map[string]uint64 `json:"holds,omitempty"`
+	// Released maps each group that the node has just handed over to the time since then.
+	Released map[string]time.Duration `json:"released,omitempty"`
 	// Scripts has the groups that are waiting for a script on the node, with its name: "prepare" or "release".
 	Scripts map[string]string `json:"scripts,omitempty"`
 	// Routers has the node's virtual routers, by group.
@@ -50,6 +54,8 @@ type Report struct {
 	// Refused has the reason for each group that any other node should take over: the kernel refused an address,
 	// a service check fails, or the attach script keeps failing.
 	Refused map[string]string `json:"refused,omitempty"`
+	// Untested lists the groups in Avoided and Refused that failed when the node last held them, and may work there by now.
+	Untested []string `json:"untested,omitempty"`
 	// Flaps lists the groups that the node has lost too often to be preferred for them.
 	Flaps []string `json:"flaps,omitempty"`
 	// Blackholed has the groups that were unreachable while the node held them.
@@ -89,7 +95,7 @@ type Report struct {
 
 	// UDPUnreachable lists the live peers whose datagrams do not reach the node.
 	UDPUnreachable []string `json:"udp_unreachable,omitempty"`
-	// Returned lists the members whose lease renewals reach the node although the log does not have them as running.
+	// Returned lists the members that could register with the node, but that the log does not have as running.
 	Returned []string `json:"returned,omitempty"`
 	// TCPUnreachable lists the live peers that the node cannot connect to.
 	TCPUnreachable []string `json:"tcp_unreachable,omitempty"`
@@ -101,6 +107,8 @@ type Report struct {
 	// LossyHellos has, by interface, the peers of whose hellos some were lost in the last five seconds. The value is false if
 	// all were.
 	LossyHellos map[string]map[string]bool `json:"lossy_hellos,omitempty"`
+	// LosesFrames lists the interfaces that keep losing the hellos of all peers.
+	LosesFrames []string `json:"loses_frames,omitempty"`
 	// NeighborTests has an entry for each interface on which the hellos do not show who is isolated.
 	NeighborTests map[string]NeighborTest `json:"neighbor_tests,omitempty"`
 	// IsolatedOn maps each interface on which the node is isolated to the time since the interface last worked.
@@ -122,10 +130,6 @@ type Report struct {
 	ServiceFailures map[string]ServiceFailure `json:"service_failures,omitempty"`
 	// AttachFailed has the groups that the node holds and whose attach script fails. See [state.Group.Attach].
 	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
-
-	// Outside has the checks that do not count because they fail on every node. It is not transmitted: each reader
-	// derives it from all reports.
-	Outside map[string]bool `json:"-"`
 }
 
 // Disk describes the disk of a node's data directory.

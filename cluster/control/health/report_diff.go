@@ -27,6 +27,7 @@ func (r Report) hasSameHealth(previous Report) bool {
 func (r Report) withoutRoutine() Report {
 	r.Applied = 0
 	r.Disk.Write = 0
+	r.Released = nil // It is sent with the change of Holds.
 	r.IsolatedOn = maps.Clone(r.IsolatedOn)
 	for iface := range r.IsolatedOn {
 		r.IsolatedOn[iface] = 0

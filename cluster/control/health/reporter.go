@@ -67,7 +67,6 @@ type Reporter struct {
 	repeatAt   time.Time // the next tick
 	flaps      placement.Flaps
 	blackholes blackholes
-	probations Probations // of the blackholes
 	probeGaps  probeGaps
 	conditions probeConditions
 }
@@ -77,9 +76,7 @@ func NewReporter(opts ReporterOptions) *Reporter {
 	causes := append([]*loop.Topic{&opts.Store.ProbesChanged, &opts.Store.PeerStarted}, opts.Triggers...)
 	outdated := loop.Subscribe(causes...) // subscribed first, so that it is signaled by the time wake is
 	wake := loop.Subscribe(append(causes, opts.Replica.Commits().Later())...)
-	return &Reporter{
-		opts: opts, wake: wake, outdated: outdated, blackholes: blackholes{}, probations: Probations{}, probeGaps: probeGaps{},
-	}
+	return &Reporter{opts: opts, wake: wake, outdated: outdated, blackholes: blackholes{}, probeGaps: probeGaps{}}
 }
 
 // SetStopping reports that this node should hold nothing because its daemon is stopping, or takes that back.
@@ -153,11 +150,17 @@ func (r *Reporter) report() {
 	if isDue {
 		r.repeatAt = time.Now().Add(loop.UntilTick())
 	}
-	switch {
-	case changed || isDue:
-		r.opts.Peers.SendReport(r.last)
-	case len(newPeers) > 0:
-		r.opts.Peers.SendReportTo(newPeers, r.last)
+	datagrams := []promise.ReportMessage{r.last}
+	if cluster.State.Version >= state.ComparisonVersion {
+		datagrams = split(r.last)
+	}
+	for _, datagram := range datagrams {
+		switch {
+		case changed || isDue:
+			r.opts.Peers.SendReport(datagram)
+		case len(newPeers) > 0:
+			r.opts.Peers.SendReportTo(newPeers, datagram)
+		}
 	}
 }
 
@@ -166,6 +169,7 @@ func (r *Reporter) compose(cluster Cluster) Report {
 	self := r.opts.Self
 	report := r.opts.Compose()
 	report.Applied = view.Index
+	report.KnownLosses = newestLoss(view, self.Node) + 1
 	report.Paused = view.Paused != nil
 	report.Incarnation = self.Incarnation
 	if r.stopping.Load() {
@@ -179,8 +183,16 @@ func (r *Reporter) compose(cluster Cluster) Report {
 	report.Blackholed = r.blackholed(cluster, report)
 	fitness := sync.OnceValue(func() placement.NodeHealth { return report.Health(view) })
 	flaps := r.flaps.Update(view, self.Node, fitness, time.Duration(cluster.Now))
-	report.Flaps = slices.Compact(slices.Sorted(slices.Values(slices.Concat(report.Flaps, flaps, r.probations.Waiting(view, cluster.Now)))))
+	report.Flaps = slices.Compact(slices.Sorted(slices.Values(slices.Concat(report.Flaps, flaps, r.blackholes.waiting(view, cluster.Now)))))
 	return report
+}
+
+// newestLoss returns the highest generation of an assignment that a node has lost, or 0.
+func newestLoss(view *state.State, node string) (generation uint64) {
+	for _, a := range view.Assignments {
+		generation = max(generation, a.LastLoss(node).Generation)
+	}
+	return generation
 }
 
 // addInterfaces describes the interfaces that groups use. used has the virtual IPs on each.
@@ -244,7 +256,8 @@ func (r *Reporter) blackholed(cluster Cluster, own Report) map[string]Blackhole 
 	reports := cluster.Current()
 	r.probeGaps.update(view, self, reports, now)
 	r.conditions.update(cluster, own, r.servedGroups(view, own), reports)
-	entries := r.blackholes.update(view, self, r.conditions.withoutStaleFailures(cluster, reports), r.probations, now)
+	reports[self] = own // The stored report may still list a group that the node has just released.
+	entries := r.blackholes.update(view, self, r.conditions.withoutStaleFailures(cluster, reports), now)
 	for name, entry := range entries {
 		if entry.For > 0 {
 			entry.For = r.probeGaps.extend(view.Groups[name], entry.For, now)

@@ -2,7 +2,6 @@ package health
 
 import (
 	"maps"
-	"reflect"
 	"sync"
 
 	"vipd/cluster/core/promise"
@@ -28,7 +27,8 @@ type Store struct {
 	mu            sync.Mutex
 	reports       map[string]received // by node
 	isShared      bool                // a Cluster refers to reports, which therefore has to be copied before a change
-	formerProcess map[string]string   // by node: the incarnation of its previous process
+	partial       partialReports
+	formerProcess map[string]string // by node: the incarnation of its previous process
 	healthVersion uint64
 }
 
@@ -45,6 +45,7 @@ func NewStore(self string, clock platform.Clock, view func() *state.State) *Stor
 		clock:         clock,
 		view:          view,
 		reports:       map[string]received{},
+		partial:       partialReports{},
 		formerProcess: map[string]string{},
 	}
 }
@@ -69,7 +70,13 @@ func (s *Store) Receive(m promise.ReportMessage) {
 	if s.refresh(m.Node, m.Incarnation, m.Seq) {
 		return
 	}
-	report, err := decodeReport(m.Body)
+	s.mu.Lock()
+	body := s.partial.add(m)
+	s.mu.Unlock()
+	if body == nil {
+		return
+	}
+	report, err := decodeReport(body)
 	if err != nil {
 		return // a later release may have changed the format
 	}
@@ -108,8 +115,7 @@ func (s *Store) put(node string, seq uint64, report Report) bool {
 		s.mu.Lock()
 		s.healthVersion++
 		s.mu.Unlock()
-		// A peer's checks count for this node too, see failingEverywhere.
-		if node == s.self || !reflect.DeepEqual(report.Checks, previous.Checks) {
+		if node == s.self {
 			s.HealthChanged.Notify()
 		}
 	}

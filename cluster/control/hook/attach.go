@@ -14,6 +14,7 @@ import (
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/platform"
 	"vipd/cluster/script"
 )
 
@@ -29,10 +30,6 @@ const (
 	// take 7 s plus the run time of the script.
 	attachAttempts = 4
 
-	// refusalPeriod is how long a node keeps refusing a group that it has given up. If the script fails on all nodes,
-	// this keeps the group from circling among them.
-	refusalPeriod = 5 * time.Minute
-
 	// exitDetached is the exit status by which `check` says that the network routes the group elsewhere.
 	exitDetached = 1
 )
@@ -41,6 +38,7 @@ const (
 type AttacherOptions struct {
 	Node    string // the name of this node
 	Log     *slog.Logger
+	Clock   platform.Clock
 	Replica consensus.Replica
 	Holder  Holder
 	Scripts script.Executor
@@ -70,22 +68,24 @@ type attachWorker struct {
 	cancel context.CancelFunc
 }
 
-// surrender records that this node could not attach a group. It lasts until an attachment succeeds here or the
-// group's script is changed.
+// surrender records that this node could not attach a group. It counts until an attachment succeeds here, the
+// group's script is changed, or the verdict ends.
 type surrender struct {
-	script *state.ScriptCheck
-	reason string
-	at     time.Time // of the last failure
+	script    *state.ScriptCheck
+	reason    string
+	probation health.Probation
+	isCurrent bool // the node has served the group ever since
 }
 
-// AttachStatus describes the attach scripts of this node. All maps are by group.
+// AttachStatus describes the attach scripts of this node. The maps are by group.
 type AttachStatus struct {
 	// Failures lists the served groups that the network may not be routing to this host.
 	Failures map[string]health.AttachFailure
-	// Refused lists the groups that any other node should take from this one, with the reason.
+	// Refused lists the groups that any other node should take from this one, with the reason. It includes those that have
+	// just left, so that a group does not circle among nodes on which the script fails.
 	Refused map[string]string
-	// Avoided lists the groups that this node has failed to attach in the past, with the reason.
-	Avoided map[string]string
+	// OnProbation lists the groups that this node must not preempt yet, because it has failed to attach them repeatedly.
+	OnProbation []string
 }
 
 // NewAttacher returns an Attacher that runs no scripts before Run.
@@ -138,7 +138,7 @@ func (a *Attacher) Status() AttachStatus {
 	groups := a.opts.Replica.View().Groups
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := AttachStatus{Failures: health.FirstFew(a.failures), Refused: map[string]string{}, Avoided: map[string]string{}}
+	s := AttachStatus{Failures: health.FirstFew(a.failures), Refused: map[string]string{}}
 	// A group that is left out would look healthy, but hundreds of messages would not fit in a report.
 	for name, failure := range a.failures {
 		if _, listed := s.Failures[name]; !listed {
@@ -146,14 +146,15 @@ func (a *Attacher) Status() AttachStatus {
 			s.Failures[name] = failure
 		}
 	}
+	now := a.opts.Clock.Now()
 	for name, record := range a.givenUp {
 		switch g := groups[name]; {
 		case g == nil || !reflect.DeepEqual(g.Attach, record.script):
 			delete(a.givenUp, name)
-		case time.Since(record.at) < refusalPeriod:
+		case record.isCurrent || record.probation.HasVerdict(g, now):
 			s.Refused[name] = record.reason
-		default:
-			s.Avoided[name] = record.reason
+		case record.probation.IsWaiting(g, now):
+			s.OnProbation = append(s.OnProbation, name)
 		}
 	}
 	return s
@@ -249,16 +250,23 @@ func (a *Attacher) recordFailure(ctx context.Context, g *state.Group, failure he
 	}
 	if giveUp {
 		a.givenUp[g.Name] = surrender{
-			script: g.Attach, reason: "its attach script failed: " + failure.Why, at: time.Now(),
+			script: g.Attach, reason: "its attach script failed: " + failure.Why, isCurrent: true,
+			probation: a.givenUp[g.Name].probation.Failed(a.opts.Holder.Active().Groups[g.Name], a.opts.Clock.Now()),
 		}
 	}
 	a.opts.StatusChanged.Notify()
 }
 
+// clearFailure ends the current failure of a group whose worker has ended.
 func (a *Attacher) clearFailure(group string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.failures, group)
+	if record := a.givenUp[group]; record.isCurrent {
+		record.isCurrent = false
+		record.probation = record.probation.Extended(a.opts.Clock.Now())
+		a.givenUp[group] = record
+	}
 	a.opts.StatusChanged.Notify()
 }
 

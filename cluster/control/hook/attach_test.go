@@ -9,9 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
+	"vipd/cluster/platform"
 	"vipd/cluster/script"
 )
 
@@ -23,6 +25,11 @@ type cloud struct {
 	attachFails bool
 	apiDown     bool
 }
+
+// virtualClock follows the time of a synctest bubble.
+type virtualClock struct{ platform.Clock }
+
+func (virtualClock) Now() promise.Instant { return promise.Instant(time.Now().UnixNano()) }
 
 // inCloud runs a test in virtual time. The groups are web0, web1 and so on, and are routed to node b at first.
 func inCloud(t *testing.T, groups int, test func(*testing.T, *cloud)) {
@@ -49,7 +56,7 @@ func inCloud(t *testing.T, groups int, test func(*testing.T, *cloud)) {
 			return "", err
 		}
 		c.Attacher = NewAttacher(AttacherOptions{
-			Node: "a", Log: clustertest.Quiet(), Replica: c.raft, Holder: c.scene, Scripts: c.scene,
+			Node: "a", Log: clustertest.Quiet(), Clock: virtualClock{}, Replica: c.raft, Holder: c.scene, Scripts: c.scene,
 			StatusChanged: new(loop.Topic),
 		})
 		clustertest.Runs(t, c.Run)
@@ -99,15 +106,21 @@ func TestNodeThatCannotAttachGivesTheGroupUp(t *testing.T) {
 			clustertest.Diff(t, "refused after 8 s", why, c.Status().Refused)
 
 			c.serve()
-			time.Sleep(refusalPeriod)
-			clustertest.Diff(t, "problems after the move", 0, len(c.Status().Failures)+len(c.Status().Refused))
-			clustertest.Diff(t, "avoided after the move", why, c.Status().Avoided)
+			time.Sleep(state.DefaultDamping - time.Second)
+			clustertest.Diff(t, "refused after the move", why, c.Status().Refused)
+			time.Sleep(time.Second)
+			clustertest.Diff(t, "problems after the damping time", 0, len(c.Status().Failures)+len(c.Status().Refused))
+
+			c.serve("web0")
+			time.Sleep(2 * state.DefaultDamping)
+			clustertest.Diff(t, "refused while it keeps failing", why, c.Status().Refused)
+			c.serve()
 
 			c.attachFails = false
 			c.apiDown = false
 			c.serve("web0")
 			time.Sleep(2 * time.Second)
-			clustertest.Diff(t, "avoided after a success", 0, len(c.Status().Avoided))
+			clustertest.Diff(t, "refused after a success", 0, len(c.Status().Refused))
 		})
 	}
 }

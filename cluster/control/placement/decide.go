@@ -384,7 +384,7 @@ func (d *decider) delayPreemption(g *state.Group, node string) bool {
 }
 
 // isFrozen reports whether `vipctl pause` keeps a set in place. Explicit requests still take effect during a pause: new
-// groups are placed, and nodes that are drained, leave or become witnesses give up their groups.
+// groups are placed, and nodes that are drained, stop, leave or become witnesses give up their groups.
 func (d *decider) isFrozen(set []*state.Group) bool {
 	if d.state.Paused == nil {
 		return false
@@ -403,7 +403,9 @@ func (d *decider) isFrozen(set []*state.Group) bool {
 		}
 		// A failed node also leaves when it replaces its own damaged data directory, which no operator has requested.
 		leavesOnRequest := holder.Leaving && holder.Live()
-		if holder.Drained || holder.IsWitness() || leavesOnRequest {
+		isStopping := d.health[holder.Name].Stopping && d.health[holder.Name].Incarnation == holder.Incarnation
+		hasStopped := !isAssigned && a.Reason.Cause == state.NodeStopped
+		if holder.Drained || holder.IsWitness() || leavesOnRequest || isStopping || hasStopped {
 			return false
 		}
 	}

@@ -34,14 +34,12 @@ func PriorityWithoutQuorum(s *state.State, node *state.Node, h NodeHealth, g *st
 // mustStayApart reports whether a node has to leave a group alone because of a strict `apart` set. Each virtual router decides by
 // itself, so the node runs only one of them: that of the group which it was last assigned, or else the first.
 func mustStayApart(s *state.State, node string, g *state.Group) bool {
-	if g.Apart.Set == "" {
+	if !g.Apart.Strict {
 		return false
 	}
 	var chosen *state.Group
-	for _, name := range s.Catalog().Names {
-		other := s.Groups[name]
-		isRival := other.Apart.Set == g.Apart.Set && (other == g || other.Apart.Strict || g.Apart.Strict) && other.FallsBack()
-		if isRival && other.Allows(s.Nodes[node]) && (chosen == nil || s.Assignments[name].Holder == node) {
+	for _, other := range s.Catalog().ByApart[g.Apart.Set] {
+		if other.FallsBack() && other.Allows(s.Nodes[node]) && (chosen == nil || s.Assignments[other.Name].Holder == node) {
 			chosen = other
 		}
 	}

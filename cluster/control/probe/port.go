@@ -15,6 +15,13 @@ const isolationThreshold = 3
 // A link is clean if at most one of a peer's last lossWindow hellos is missing. One may merely have fallen into another step.
 const lossWindow = 16
 
+// A link is bad if it has lost some of the hellos in all but one of the last lossWindows such windows. A single outage, however
+// long, affects only two of them in that way.
+const (
+	lossWindows = 4
+	minLoss     = 3
+)
+
 // port is the state of an interface on which this node exchanges hellos.
 type port struct {
 	iface  string
@@ -22,7 +29,7 @@ type port struct {
 
 	lastHello map[string]time.Time // by peer; initially the time at which its hellos were first expected
 	missing   []string             // the peers whose hellos have timed out, sorted
-	arrivals  [][]string           // the senders of the hellos that each of the last lossWindow steps has found
+	arrivals  [][]string           // the senders of the hellos that each of the last steps has found
 	tie       *tie                 // nil while the hellos are conclusive
 
 	workedAt time.Time // when the port was last known to work
@@ -53,22 +60,43 @@ func (p *port) updateMissing(now time.Time, peers []string) {
 
 // recordArrivals notes the senders of the hellos that a step has found.
 func (p *port) recordArrivals(senders []string) {
-	p.arrivals = append(p.arrivals[max(len(p.arrivals)+1-lossWindow, 0):], senders)
+	p.arrivals = append(p.arrivals[max(len(p.arrivals)+1-lossWindows*lossWindow, 0):], senders)
 }
 
 // lossy returns those of the peers whose hellos have been lost recently, and whether any of them have arrived.
 func (p *port) lossy(peers []string) map[string]bool {
-	arrived := map[string]int{}
-	for _, sender := range slices.Concat(p.arrivals...) {
-		arrived[sender]++
-	}
+	window := p.arrivals[max(len(p.arrivals)-lossWindow, 0):]
+	arrived := countBySender(window)
 	lossy := map[string]bool{}
 	for _, peer := range peers {
-		if arrived[peer] < len(p.arrivals)-1 {
+		if arrived[peer] < len(window)-1 {
 			lossy[peer] = arrived[peer] > 0
 		}
 	}
 	return lossy
+}
+
+// losesFrames reports whether the links to all peers that are heard at all are bad. The fault may then be this port's own.
+func (p *port) losesFrames() bool {
+	badWindows := map[string]int{}
+	for window := range slices.Chunk(p.arrivals, lossWindow) {
+		for sender, arrived := range countBySender(window) {
+			count := badWindows[sender]
+			if arrived <= len(window)-minLoss {
+				count++
+			}
+			badWindows[sender] = count
+		}
+	}
+	return len(badWindows) > 0 && slices.Min(slices.Collect(maps.Values(badWindows))) >= lossWindows-1
+}
+
+func countBySender(arrivals [][]string) map[string]int {
+	arrived := map[string]int{}
+	for _, sender := range slices.Concat(arrivals...) {
+		arrived[sender]++
+	}
+	return arrived
 }
 
 // markWorking records evidence that the port worked at the given time.

@@ -65,6 +65,8 @@ type SegmentStatus struct {
 	MissingHellos map[string][]string
 	// LossyHellos is described in [health.Report].
 	LossyHellos map[string]map[string]bool
+	// LosesFrames lists the interfaces that keep losing the hellos of all peers, sorted.
+	LosesFrames []string
 	// NeighborTests has an entry while a tie is being broken.
 	NeighborTests map[string]health.NeighborTest
 	// IsolatedSince has an entry while this node is isolated: the last time at which the interface is known to have
@@ -241,6 +243,11 @@ func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port)
 	p.recordArrivals(senders)
 	segment := segmentOn(cluster, p.iface)
 	delete(segment, s.opts.Node)
+	if len(segment) == 0 {
+		for _, peer := range unheardStandbys(cluster, p.iface) {
+			segment[peer] = nil
+		}
+	}
 	p.updateMissing(now, slices.Sorted(maps.Keys(segment)))
 	segment[s.opts.Node] = p.missing
 
@@ -266,8 +273,12 @@ func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cl
 	if p.tie == nil {
 		p.tie = &tie{since: now}
 	}
-	peers := peerTests(cluster.State, cluster.Current(), s.opts.Node, p.iface)
-	if !p.tie.isDue(now, peers) {
+	reports := cluster.Current()
+	unheard := unheardStandbys(cluster, p.iface)
+	maps.DeleteFunc(reports, func(peer string, _ health.Report) bool { return slices.Contains(unheard, peer) })
+	peers := peerTests(cluster.State, reports, s.opts.Node, p.iface)
+	isSuspect := p.strikes > 0 && !p.isolated
+	if !isSuspect && !p.tie.isDue(now, peers) {
 		return
 	}
 	if !p.tie.test.Reached {
@@ -279,11 +290,34 @@ func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cl
 	switch {
 	case p.tie.test.Reached:
 		p.markWorking(now)
-	case peerIsConnected || isMissedByMainPart(cluster.State, cluster.Current(), s.opts.Node, p.iface):
+	case peerIsConnected || isMissedByMainPart(cluster.State, reports, s.opts.Node, p.iface):
 		p.strike()
+	case len(peers) == 0 && len(unheard) > 0 && len(p.tie.neighbors) > 0:
+		p.strike() // This holder has lost its clients, and the standby cannot say whether it has too.
 	default:
 		p.strikes = 0 // no node reaches a neighbour, so the whole network may be down
 	}
+}
+
+// unheardStandbys returns the hosts that are next in line for this node's groups on an interface, and that another voter hears
+// although this node does not.
+func unheardStandbys(cluster health.Cluster, iface string) (peers []string) {
+	view, own := cluster.State, cluster.Own()
+	for _, peer := range own.UDPUnreachable {
+		hears := func(voter string) bool {
+			report := cluster.Report(voter)
+			isHeard := cluster.IsCurrent(voter) && !slices.Contains(own.UDPUnreachable, voter)
+			return isHeard && report.Applied <= view.Index && !slices.Contains(report.UDPUnreachable, peer)
+		}
+		awaitsPeer := func(group string) bool {
+			return view.Groups[group].UsesInterface(iface) && view.Assignments[group].Place(peer) > 0
+		}
+		_, sendsHellos := cluster.Report(peer).MissingHellos[iface]
+		if sendsHellos && slices.ContainsFunc(view.Voters.Names, hears) && slices.ContainsFunc(view.AssignedTo(cluster.Self), awaitsPeer) {
+			peers = append(peers, peer)
+		}
+	}
+	return peers
 }
 
 // isMissedByMainPart reports whether a peer that shares a group with self misses its hellos and sees no tie. That peer is in
@@ -378,6 +412,9 @@ func (s *Segment) publish(cluster health.Cluster) {
 		if lossy := p.lossy(helloSenders(cluster, iface)); len(lossy) > 0 {
 			status.LossyHellos[iface] = lossy
 		}
+		if p.losesFrames() {
+			status.LosesFrames = append(status.LosesFrames, iface)
+		}
 		if p.tie != nil {
 			status.NeighborTests[iface] = p.tie.test
 		}
@@ -385,6 +422,7 @@ func (s *Segment) publish(cluster health.Cluster) {
 			status.IsolatedSince[iface] = p.workedAt
 		}
 	}
+	slices.Sort(status.LosesFrames)
 	s.mu.Lock()
 	changed := !reflect.DeepEqual(status, s.status)
 	s.status = status

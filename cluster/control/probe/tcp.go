@@ -28,6 +28,8 @@ type TCPOptions struct {
 	Replica consensus.Replica
 	// Dial connects to the cluster port of a peer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Returned lists the members that are running although the log does not say so yet.
+	Returned func() []string
 	// OnChange is called when the result of TCP.Unreachable has changed. It must not block.
 	OnChange func()
 }
@@ -153,9 +155,10 @@ func (p *TCP) next(view *state.State) *state.Node {
 func (p *TCP) peers(view *state.State) []string {
 	self := p.opts.Self.Node
 	mayLead := view.Votes(self) && !p.isUnregistered(view)
+	returned := p.opts.Returned()
 	var peers []string
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
-		if isTarget(view, self, name) && (mayLead || view.Votes(name)) {
+		if (isTarget(view, self, name) || slices.Contains(returned, name)) && (mayLead || view.Votes(name)) {
 			peers = append(peers, name)
 		}
 	}

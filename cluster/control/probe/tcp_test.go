@@ -14,7 +14,7 @@ import (
 func TestTCP(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c", "d")
 	changed := make(chan struct{}, 1)
-	r := NewTCP(TCPOptions{Self: state.Identity{Node: "a", Incarnation: "r-a"}, OnChange: func() { loop.Wake(changed) }})
+	r := NewTCP(TCPOptions{Self: state.Identity{Node: "a", Incarnation: "r-a"}, Returned: func() []string { return nil }, OnChange: func() { loop.Wake(changed) }})
 	try := func(wantNode string, err error) {
 		t.Helper()
 		n := r.next(view)

@@ -58,3 +58,9 @@ func (b backoffs) running(now promise.Instant) map[string]string {
 	}
 	return reasons
 }
+
+// age returns the time since a group's last failure.
+func (b backoffs) age(group string, now promise.Instant) time.Duration {
+	last := b.groups[group]
+	return now.Sub(last.until) + last.length
+}

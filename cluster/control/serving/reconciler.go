@@ -31,7 +31,7 @@ const (
 	minRetryInterval = 50 * time.Millisecond
 	maxRetryInterval = time.Second
 
-	// maxRefusalBackoff is the longest time for which the node avoids a group whose addresses the kernel refused.
+	// maxRefusalBackoff is the longest time for which the node does not preempt a group whose addresses the kernel refused.
 	maxRefusalBackoff = 10 * time.Minute
 
 	// `ip address flush`, which network scripts run, loops until no address is left and fails after a few rounds. So
@@ -151,7 +151,8 @@ type Reconciler struct {
 	active     ActiveGroups
 	isIdle     bool // the last step left no virtual IP on the host and no script running
 	refusals   backoffs
-	movedLinks map[string]bool // links whose addresses have to be announced again
+	releasedAt map[string]promise.Instant // by group that this node has recently handed over
+	movedLinks map[string]bool            // links whose addresses have to be announced again
 }
 
 // NewReconciler returns a Reconciler that changes nothing before Run.
@@ -169,6 +170,7 @@ func NewReconciler(opts Options) *Reconciler {
 		services:    newServiceFailures(),
 		refusals:    newBackoffs(maxRefusalBackoff),
 		movedLinks:  map[string]bool{},
+		releasedAt:  map[string]promise.Instant{},
 	}
 	for _, adopted := range opts.Server.OnHost() {
 		r.movedLinks[adopted.Interface] = true // the announcer only defends addresses that it has announced
@@ -315,6 +317,7 @@ func (r *Reconciler) step() (settled bool) {
 	if update.Complete && o.fallback == nil {
 		r.recordTakeovers(cluster, o, p, actions.serve)
 	}
+	r.noteReleases(o, actions.serve)
 	// This follows recordTakeovers, because subscribers call Unrecorded.
 	active := ActiveGroups{SpecIndex: view.SpecIndex, WithoutLease: o.fallback != nil, Stopping: o.stopping}
 	r.publish(active, actions.serve, update)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/condition"
+	"vipd/cluster/control/health"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
@@ -64,11 +65,13 @@ type scriptResult struct {
 	err  error
 }
 
-// scriptFailure is the last failure of a script. It lasts until the script succeeds on this node or is replaced.
+// scriptFailure is the last failure of a script. It counts until the script succeeds on this node or is replaced, or the
+// verdict ends.
 type scriptFailure struct {
-	hook   *state.Hook
-	reason string
-	at     time.Time
+	hook      *state.Hook
+	reason    string
+	at        time.Time
+	probation health.Probation
 }
 
 func newScriptRuns(scripts Scripts, clock platform.Clock, exited chan<- struct{}) *scriptRuns {
@@ -153,7 +156,10 @@ func (s *scriptRuns) collect(view *state.State) []scriptResult {
 		case result.err == nil:
 			s.forget(result.scriptKey)
 		case !errors.Is(result.err, context.Canceled):
-			s.failures[result.scriptKey] = scriptFailure{hook: result.hook, reason: result.err.Error(), at: time.Now()}
+			s.failures[result.scriptKey] = scriptFailure{
+				hook: result.hook, reason: result.err.Error(), at: time.Now(),
+				probation: s.failures[result.scriptKey].probation.Failed(view.Assignments[result.group].Generation, s.clock.Now()),
+			}
 			if result.kind == Preparing {
 				s.backoffs.fail(result.group, result.err.Error(), s.clock.Now())
 			}
@@ -186,12 +192,23 @@ func (s *scriptRuns) suspended() map[string]bool {
 	return groups
 }
 
-// addTo adds the failures to the status of a node.
-func (s *scriptRuns) addTo(status *Status, node string) {
+// addTo adds the failures that still count to the status of a node.
+func (s *scriptRuns) addTo(status *Status, view *state.State, node string) {
+	now := s.clock.Now()
 	suspended := s.suspended()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, failure := range s.failures {
+		g := view.Groups[key.group]
+		if g == nil {
+			continue
+		}
+		if !failure.probation.HasVerdict(g, now) && !suspended[key.group] {
+			if key.kind == Preparing && failure.probation.IsWaiting(g, now) {
+				status.OnProbation = append(status.OnProbation, key.group)
+			}
+			continue
+		}
 		code := condition.ReleaseFailed
 		if key.kind == Preparing {
 			code = condition.PrepareFailed

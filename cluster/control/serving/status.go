@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"vipd/cluster/condition"
 	"vipd/cluster/control/health"
@@ -20,6 +21,9 @@ type Status struct {
 	Groups    map[string]uint64   // see [ActiveGroups]
 	Handovers map[string]Handover // see [ActiveGroups]
 
+	// Released has the time since each group that this node has just handed over left it.
+	Released map[string]time.Duration
+
 	// Ineligible explains, by group, why this node must not be assigned it.
 	Ineligible map[string]string
 	// Refused explains, by group, why any other node should take it: the kernel has recently refused an address, or
@@ -30,7 +34,7 @@ type Status struct {
 
 	// ServiceFailures has the groups whose service did not work on this node.
 	ServiceFailures map[string]health.ServiceFailure
-	// OnProbation lists the groups that this node must not preempt yet, because their service has failed here repeatedly.
+	// OnProbation lists the groups that this node must not preempt yet, because they have failed here repeatedly.
 	OnProbation []string
 
 	// Networks has the subnets of the host's own addresses, by interface that some group uses.
@@ -42,17 +46,19 @@ type Status struct {
 
 // Status returns the current status. It reads the host's addresses and routes.
 func (r *Reconciler) Status() Status {
-	s := Status{Ineligible: map[string]string{}, Avoided: map[string]string{}}
+	s := Status{Ineligible: map[string]string{}, Refused: map[string]string{}, Avoided: map[string]string{}}
+	cluster := r.opts.Health.Cluster()
 	r.mu.Lock()
 	s.SpecIndex = r.active.SpecIndex
 	s.Groups = r.active.Groups
 	s.Handovers = r.active.Handovers
-	s.Refused = r.refusals.running(r.opts.Clock.Now())
+	s.Released = r.recentReleases()
+	r.addRefusals(&s, cluster.State)
 	r.mu.Unlock()
 
 	node := r.opts.Self.Node
-	r.services.addTo(&s, r.opts.Health.Cluster())
-	r.scripts.addTo(&s, node)
+	r.services.addTo(&s, cluster)
+	r.scripts.addTo(&s, cluster.State, node)
 	s.Conditions = append(r.conflicts(), s.Conditions...)
 	var foreign []ForeignAddress
 	foreign, s.Networks = r.ForeignAddresses()
@@ -61,6 +67,18 @@ func (r *Reconciler) Status() Status {
 	}
 	s.Gateways, _ = r.opts.Host.Gateways() // they only help to find mistakes in a specification
 	return s
+}
+
+// addRefusals adds the groups with an address that the kernel has refused. The caller holds mu.
+func (r *Reconciler) addRefusals(s *Status, view *state.State) {
+	now := r.opts.Clock.Now()
+	for name, reason := range r.refusals.running(now) {
+		if g := view.Groups[name]; g != nil && r.refusals.age(name, now) < health.ProbationTime(g) {
+			s.Refused[name] = reason
+		} else {
+			s.OnProbation = append(s.OnProbation, name)
+		}
+	}
 }
 
 // conflicts returns a condition for each served address that another host claims too, in a stable order.

@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -29,6 +30,12 @@ type Takeover struct {
 	Gap time.Duration
 	// After is the loss of quorum that preceded the takeover, or zero.
 	After lease.QuorumLoss
+	// Continues is set if the node has merely been assigned the group again, and has served it all along.
+	Continues bool
+	// From and Why describe a move that the log lacks, because the group has left this node again before a commit. They are zero
+	// for any other.
+	From string
+	Why  state.Reason
 }
 
 // takeoverInput is what the takeover tracker needs to know in one step.
@@ -74,13 +81,14 @@ type takeoverTracker struct {
 
 // tenure is one uninterrupted period in which this node has a group.
 type tenure struct {
-	Takeover                     // Generation is that of the assignment by which the node has the group
-	spec         *state.Group    // as of the last step
-	served       bool            // false while the group is being prepared
-	recorded     uint64          // the last generation that was passed to the history
-	supersededAt promise.Instant // since when a newer assignment names another node, or 0
-	supersededBy uint64          // the generation of that assignment
-	yielded      state.Reason    // why the previous holder gave the group up by itself, if it did
+	Takeover                       // Generation is that of the assignment by which the node has the group
+	spec         *state.Group      // as of the last step
+	served       bool              // false while the group is being prepared
+	recorded     uint64            // the last generation that was passed to the history
+	supersededAt promise.Instant   // since when a newer assignment names another node, or 0
+	supersededBy uint64            // the generation of that assignment
+	before       *state.Assignment // at the start of the tenure
+	yielded      state.Reason      // why the previous holder gave the group up by itself, if it did
 }
 
 func newTakeoverTracker() *takeoverTracker {
@@ -91,7 +99,7 @@ func newTakeoverTracker() *takeoverTracker {
 	}
 }
 
-// update returns the takeovers that the log has confirmed since the last call.
+// update returns the takeovers that the log has confirmed since the last call, or that have ended without that.
 func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -123,10 +131,16 @@ func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 			confirmed = append(confirmed, takeover)
 		}
 	}
-	maps.DeleteFunc(t.tenures, func(group string, _ *tenure) bool {
-		_, here := isServed[group]
-		return !here
-	})
+	for _, group := range slices.Sorted(maps.Keys(t.tenures)) {
+		if _, isHere := isServed[group]; isHere {
+			continue
+		}
+		if ended := t.tenures[group]; ended.served && ended.recorded == 0 && ended.Generation != 0 {
+			ended.From, ended.Why = cmp.Or(ended.before.Holder, ended.before.Last), ended.reason(ended.before)
+			confirmed = append(confirmed, ended.Takeover)
+		}
+		delete(t.tenures, group)
+	}
 	maps.DeleteFunc(t.waitingSince, func(group string, _ promise.Instant) bool { return !waiting[group] })
 	return confirmed
 }
@@ -159,7 +173,7 @@ func (t *takeoverTracker) begin(in takeoverInput, group string) *tenure {
 	} else if a.Holder != "" && a.Holder != in.node {
 		takeover.Gap = in.downtimeSince(a.Holder)
 	}
-	if a.Holder != in.node || a.Reason.Cause.IsNodeFailure() || wasServed(in.view, a) {
+	if a.Holder != in.node || a.Reason.Cause.IsNodeFailure() || in.view.WasServed(a) {
 		takeover.After = in.outageOf(group)
 	}
 	// A node that has inherited a group's addresses has not taken them over. It hands them to the assigned holder, as it would
@@ -167,7 +181,7 @@ func (t *takeoverTracker) begin(in takeoverInput, group string) *tenure {
 	if _, isInherited := t.inheritedAt[group]; isInherited && a.Holder != in.node {
 		takeover.Generation = 0
 	}
-	result := &tenure{Takeover: takeover, spec: in.view.Groups[group]}
+	result := &tenure{Takeover: takeover, spec: in.view.Groups[group], before: a}
 	if a.Holder != "" && a.Holder != in.node {
 		result.yielded = in.whyYielded(group)
 	}
@@ -231,6 +245,7 @@ func (t *tenure) update(in takeoverInput, served bool) (Takeover, bool) {
 	}
 	takeover := t.Takeover
 	t.recorded = a.Generation
+	t.Continues = true
 	t.Gap = 0
 	t.After = lease.QuorumLoss{}
 	return takeover, true
@@ -254,12 +269,5 @@ func (t *tenure) reason(a *state.Assignment) state.Reason {
 func hadEarlierHolder(view *state.State, group string) bool {
 	return slices.ContainsFunc(view.History, func(e *state.Event) bool {
 		return e.Kind == state.EventHolder && e.Group == group && e.From != ""
-	})
-}
-
-// wasServed reports whether the holder has already served the group under this assignment.
-func wasServed(view *state.State, a *state.Assignment) bool {
-	return slices.ContainsFunc(view.History, func(e *state.Event) bool {
-		return !e.ServedSince().IsZero() && e.Group == a.Group && e.Generation == a.Generation
 	})
 }

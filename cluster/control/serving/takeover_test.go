@@ -29,7 +29,7 @@ func TestEachTakeoverIsRecordedOnceWithItsDowntime(t *testing.T) {
 	s.assign("web", "b")
 	s.assign("web", "a")
 	s.step()
-	want = append(want, Takeover{Group: "web", Generation: s.generation("web"), At: s.clock.now})
+	want = append(want, Takeover{Group: "web", Generation: s.generation("web"), At: s.clock.now, Continues: true})
 	clustertest.Diff(t, "after a new assignment", want, s.takeovers)
 }
 

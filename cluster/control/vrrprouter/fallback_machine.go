@@ -69,9 +69,9 @@ func (m *fallbackMachine) step(now promise.Instant, in fallbackInput) (endReason
 		switch {
 		case hasLease:
 			m.state = leased
-		case stalled || in.hasLeader || !in.eligible:
+		case stalled || in.hasLeader:
 			m.wait(now) // the others may still have a quorum
-		case now.Sub(m.waitingSince) >= lease.FallbackDelay(in.lease):
+		case in.eligible && now.Sub(m.waitingSince) >= lease.FallbackDelay(in.lease):
 			m.activate(now)
 		}
 
@@ -88,7 +88,7 @@ func (m *fallbackMachine) step(now promise.Instant, in fallbackInput) (endReason
 			return "the daemon was stalled"
 		}
 		if !in.eligible {
-			m.wait(now)
+			m.state = waiting // The delay is over already, and does not start again when a check recovers.
 			return "no group is eligible"
 		}
 	}

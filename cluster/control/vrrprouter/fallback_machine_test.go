@@ -96,9 +96,8 @@ func TestFallbackDelayRestarts(t *testing.T) {
 		}
 	}
 	for name, disturb := range map[string]func(*node){
-		"a leader":          briefly(func(in *fallbackInput) { in.hasLeader = true }),
-		"no eligible group": briefly(func(in *fallbackInput) { in.eligible = false }),
-		"a lease":           briefly(func(in *fallbackInput) { in.leaseLeft = testLease }),
+		"a leader": briefly(func(in *fallbackInput) { in.hasLeader = true }),
+		"a lease":  briefly(func(in *fallbackInput) { in.leaseLeft = testLease }),
 		"a stall": func(n *node) {
 			n.now = n.now.Add(stallThreshold(testLease) + 1)
 			n.step()

@@ -196,16 +196,18 @@ func (p *Predecessors) of(group string) (predecessor, bool) {
 // isNextPredecessor reports whether a reported router replaces the recorded one.
 //
 // Normally only the holder runs a router, so the newest report counts. In the fallback, every node runs one without a lease.
-// Such a router on another node counts only if it is MASTER, and if no holder with a lease has reported recently.
+// Such a router counts only if it is MASTER or on this node, and if no better one has been reported recently.
 func (p *Predecessors) isNextPredecessor(node string, s health.RouterStatus, last predecessor, now promise.Instant) bool {
 	if s.Generation < last.generation {
 		return false
 	}
-	if !s.WithoutLease || node == p.opts.Self.Node {
+	if !s.WithoutLease {
 		return true
 	}
-	isLeaseInUse := last.hadLease && last.node != node && now.Sub(last.at) < health.MaxReportAge
-	return s.IsMaster() && !isLeaseInUse
+	_, wasMaster := last.next.(vrrp.Inherit)
+	isBetter := last.hadLease || (wasMaster && !s.IsMaster())
+	isOverruled := isBetter && last.node != node && now.Sub(last.at) < health.MaxReportAge
+	return (s.IsMaster() || node == p.opts.Self.Node) && !isOverruled
 }
 
 // note records the virtual routers of a node. The caller holds mu.

@@ -158,6 +158,14 @@ func (p *Peers) SendTo(names []string, message promise.Message) {
 	}
 }
 
+// SendToSaved sends a datagram to the members in [Peers.List], for a node that has no state yet.
+func (p *Peers) SendToSaved(message promise.Message) {
+	data := promise.MarshalMessage(message)
+	for _, peer := range p.List() {
+		p.sendToAddress(peer.Name, peer.Gossip, data)
+	}
+}
+
 // send sends to the address in the state, and also to the gossiped one if that differs, because the cluster may need
 // this very member's vote to record its new address. Duplicates are harmless.
 func (p *Peers) send(to *state.Node, data []byte) {

@@ -15,6 +15,7 @@ type Catalog struct {
 	ByAddress   map[netip.Addr][]*Group
 	ByInterface map[string][]netip.Addr
 	ByTogether  map[string][]*Group
+	ByApart     map[string][]*Group
 	ByCheck     map[string][]*Group
 	// Probed is true for the interfaces of groups with `probe: true`.
 	Probed map[string]bool
@@ -33,6 +34,7 @@ func catalogOf(groups map[string]*Group) *Catalog {
 		ByAddress:   make(map[netip.Addr][]*Group, len(groups)),
 		ByInterface: map[string][]netip.Addr{},
 		ByTogether:  map[string][]*Group{},
+		ByApart:     map[string][]*Group{},
 		ByCheck:     map[string][]*Group{},
 		Probed:      map[string]bool{},
 		Checked:     map[string]*Group{},
@@ -57,6 +59,9 @@ func (c *Catalog) add(name string, g *Group) {
 	}
 	if g.Together != "" {
 		c.ByTogether[g.Together] = append(c.ByTogether[g.Together], g)
+	}
+	if g.Apart.Set != "" {
+		c.ByApart[g.Apart.Set] = append(c.ByApart[g.Apart.Set], g)
 	}
 	for _, use := range g.Checks {
 		c.ByCheck[use.Name] = append(c.ByCheck[use.Name], g)

@@ -54,6 +54,8 @@ func (c *Check) Target() (netip.Addr, bool) {
 		host, _, _ = net.SplitHostPort(c.DNS.HostPort())
 	case c.Ping != nil:
 		host = c.Ping.Address
+	case c.ARP != nil:
+		host = c.ARP.Address
 	case c.HTTP != nil:
 		if u, err := url.Parse(c.HTTP.URL); err == nil {
 			host = u.Hostname()
@@ -99,7 +101,8 @@ type ScriptCheck struct {
 // HTTPCheck requires a GET request for URL to return Status.
 type HTTPCheck struct {
 	URL      string `json:"url" yaml:",alone"`
-	Status   int    `json:"status"`
+	Host     string `json:"host,omitempty"`     // the virtual host, if it is not the one in URL
+	Status   int    `json:"status,omitempty"`   // 0 accepts 200 to 399, but see [State.CheckToRun]
 	Insecure bool   `json:"insecure,omitempty"` // skip verification of the server's certificate
 	Follow   bool   `json:"follow,omitempty"`   // follow redirects
 	// Certificate is the path, on each node, of a file with a client certificate and its key. It is optional.

@@ -53,6 +53,8 @@ type Group struct {
 	Release *Hook `json:"release,omitempty"`
 	// KeepConnections turns off the reset of TCP connections after a change of the holder.
 	KeepConnections bool `json:"keep_connections,omitempty"`
+	// OnSharedFailure says whether the group stays up while a check of its hosts passes on none of them.
+	OnSharedFailure SharedFailure `json:"on_shared_failure,omitempty"`
 }
 
 // Apart keeps the groups of a set on different nodes (anti-affinity). It takes precedence over priorities.

@@ -119,6 +119,13 @@ func (s *State) EventsAfter(seq uint64) (events []*Event, missed bool) {
 	return s.History[i:], seq < s.Forgotten
 }
 
+// WasServed reports whether the history says that the holder has begun to serve a group under an assignment.
+func (s *State) WasServed(a *Assignment) bool {
+	return slices.ContainsFunc(s.History, func(e *Event) bool {
+		return e.Generation == a.Generation && e.Group == a.Group && !e.ServedSince().IsZero()
+	})
+}
+
 // record adds an event of this command. An event without a time gets the command's.
 func (c *change) record(e Event) {
 	if e.At.IsZero() {

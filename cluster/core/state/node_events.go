@@ -25,6 +25,10 @@ type GroupActive struct {
 	At         time.Time     `json:"at,omitzero"`        // when it began, by the node's clock
 	Downtime   time.Duration `json:"downtime,omitempty"` // an upper bound; zero if unknown
 	Why        Reason        `json:"why,omitzero"`       // the cause of the outage, unless that was the previous holder
+	// From is the node that served the group before, if that is another one. It matters only if the log lacks the move.
+	From string `json:"from,omitempty"`
+	// Continues is set if the node has been serving the group since an earlier assignment.
+	Continues bool `json:"continues,omitempty"`
 }
 
 // HealthChange says that a check, link or group on a node has started or stopped failing.
@@ -103,11 +107,21 @@ func (c *change) recordActive(node string, active GroupActive) {
 	i := lastIndex(c.History, func(e *Event) bool {
 		return e.Group == active.Group && e.Generation == active.Generation && e.Node != ""
 	})
-	if i >= 0 && c.History[i].Node != node {
+	isOpen := i >= 0 && c.History[i].Node == node && c.History[i].ServedSince().IsZero()
+	switch {
+	case isOpen && active.Continues:
+		c.forgetOpenMoves(i)
 		return
-	}
-	if i >= 0 && c.History[i].ServedSince().IsZero() {
+	case isOpen:
 		c.completeMove(i, active)
+		return
+	case active.From != "": // The group has moved without a leader, and the log has never named this node.
+		c.record(Event{
+			Kind: EventHolder, At: active.At, Node: node, Group: active.Group, From: active.From, Generation: active.Generation,
+			ServedAt: active.At, Duration: active.Downtime, Why: active.Why,
+		})
+		return
+	case i >= 0 && c.History[i].Node != node:
 		return
 	}
 	endsOutage := active.Downtime > 0 || active.Why.Cause != ""
@@ -122,6 +136,18 @@ func (c *change) recordActive(node string, active GroupActive) {
 			Why:        active.Why,
 		})
 	}
+}
+
+// forgetOpenMoves removes the EventHolder at index i of the history, and those of its group that directly precede it and were
+// not carried out either.
+func (c *change) forgetOpenMoves(i int) {
+	group, last := c.History[i].Group, c.History[i].Seq
+	served := lastIndex(c.History[:i], func(e *Event) bool { return e.Group == group && !e.ServedSince().IsZero() })
+	later := slices.DeleteFunc(slices.Clone(c.History[served+1:]), func(e *Event) bool {
+		// Without an event that shows the group served, the node's own arrival may be among the open moves.
+		return e.Kind == EventHolder && e.Group == group && e.Seq <= last && (served >= 0 || e.Seq == last)
+	})
+	c.History = slices.Concat(c.History[:served+1], later)
 }
 
 // sameFailover is how close together a group must lose its holder and get a new one for that to count as one failover.

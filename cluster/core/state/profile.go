@@ -144,7 +144,3 @@ func (s *State) MaxLeaseOf(node string) time.Duration {
 // FailoverTime returns the time from a holder's last renewal until the voters grant its addresses to another node: the
 // lease, 1 % for clock drift, and the margin.
 func (p Profile) FailoverTime() time.Duration { return p.Lease + p.Lease/100 + p.Margin }
-
-// FencedGap returns the last part of FailoverTime, in which the holder's fence is already closed. The fence is armed an
-// eighth of the lease early. This is the downtime of a failover in which the old holder's host stays reachable.
-func (p Profile) FencedGap() time.Duration { return p.FailoverTime() - (p.Lease - p.Lease/8) }

@@ -41,7 +41,7 @@ const (
 	ForBalance   Cause = "balance"  // another node holds fewer groups
 	ForApart     Cause = "apart"    // another node holds fewer groups of the same `apart` set
 	ForTogether  Cause = "together" // another node holds the rest of the `together` set
-	NodeReturned Cause = "returned" // the previous holder came back during a pause
+	NodeReturned Cause = "returned" // the previous holder came back, and no leader had given the group to another node
 )
 
 // IsNodeFailure reports whether c is NodeFailed or one of the causes that explain it.

@@ -175,6 +175,16 @@ func writeLog(t *testing.T) []byte {
 		start("b", Reason{Cause: HostRebooted, Node: "b"}))
 	commit(operator, move("web", Move{To: "b", Reason: Reason{Cause: ByOperator}, Pin: true, Deficit: 10}),
 		Command{StartDrill: &StartDrill{Node: "b", Duration: 5 * time.Second, Groups: []string{"web"}}})
+	// The leader assigns db to a node that never learns of it, and then the groups move without a leader.
+	served := func(active GroupActive) Command {
+		active.Group, active.At = "db", s.Assignments["db"].Since
+		return Command{RecordEvents: &RecordEvents{Node: "c", Seq: s.Recorded["c"].Seq + 1, Active: []GroupActive{active}}}
+	}
+	commit("c", served(GroupActive{Generation: s.Assignments["db"].Generation}))
+	commit("a", move("db", Move{To: "a", Reason: Reason{Cause: ForPriority}}))
+	commit("c", move("db", Move{To: "c", Reason: Reason{Cause: NodeFailed, Node: "a"}}))
+	commit("c", served(GroupActive{Generation: s.Assignments["db"].Generation, Continues: true}))
+	commit("c", served(GroupActive{From: "b", Downtime: time.Second}))
 	commit(operator, Command{EndDrill: &EndDrill{Index: s.Drill.Index}},
 		Command{ExtendLease: &ExtendLease{Node: "b", Lease: 20 * time.Second}},
 		Command{Drain: &Drain{Node: "a", On: true}}, Command{Drain: &Drain{Node: "a"}}, Command{Drain: &Drain{Node: "c", On: true}},

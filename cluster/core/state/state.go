@@ -200,10 +200,7 @@ func (s *State) ServiceChecks(g *Group) (names []string) {
 
 // RunsAsClient reports whether the other hosts run a service check of a group too, because it connects to one of the
 // group's addresses.
-func (s *State) RunsAsClient(g *Group, check string) bool {
-	ip, connects := s.Checks[check].Target()
-	return connects && slices.Contains(g.IPs(), ip)
-}
+func (s *State) RunsAsClient(g *Group, check string) bool { return s.Checks[check].Targets(g) }
 
 // UsedOn reports whether a node has to run a check, which is the case if it may hold a group that depends on the check.
 func (s *State) UsedOn(node, check string) bool {

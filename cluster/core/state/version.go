@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // CommandVersion is the highest version of commands and snapshots that this build can read and write.
@@ -12,17 +13,25 @@ import (
 // release, every new field or command therefore needs a higher CommandVersion, which [Command.MinVersion] must return
 // for commands that use it. The leader rejects such commands until all members support them. A test enforces this with
 // testdata/fields.txt.
-const CommandVersion = 2
+const CommandVersion = 3
 
 // RevisionsVersion is the command version from which a cluster keeps earlier specifications and describes their changes.
 const RevisionsVersion = 2
+
+// ComparisonVersion is the command version from which the hosts compare the results of their checks. It also brought virtual
+// hosts, ranges of HTTP statuses, reports in pieces, and a history without moves that did not happen.
+const ComparisonVersion = 3
 
 // MinVersion returns the lowest command version that can represent c.
 func (c Command) MinVersion() int {
 	var set SetGroups
 	switch _, op := c.operation(); op := op.(type) {
 	case *Import:
-		return 2
+		return 2 // It has only what an earlier format could express.
+	case *RecordEvents:
+		if slices.ContainsFunc(op.Active, func(a GroupActive) bool { return a.From != "" || a.Continues }) {
+			return ComparisonVersion
+		}
 	case *SetGroups:
 		set = *op
 	case *Restore:
@@ -30,7 +39,12 @@ func (c Command) MinVersion() int {
 	case *Sign:
 		set.Sign = *op
 	}
-	if set.Summary != "" || len(set.Sign.Signature.Revisions) > 0 {
+	hasSharedFailure := func(g Group) bool { return g.OnSharedFailure != "" }
+	hasNewHTTP := func(c Check) bool { return c.HTTP != nil && (c.HTTP.Host != "" || c.HTTP.Status == 0) }
+	switch {
+	case slices.ContainsFunc(set.Groups, hasSharedFailure), slices.ContainsFunc(set.Checks, hasNewHTTP):
+		return ComparisonVersion
+	case set.Summary != "" || len(set.Sign.Signature.Revisions) > 0:
 		return RevisionsVersion
 	}
 	return 1

@@ -80,6 +80,9 @@ func setField(v reflect.Value, path []int) {
 		v.Set(reflect.ValueOf(netip.IPv4Unspecified()))
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
+		if check, isHTTP := v.Interface().(*HTTPCheck); isHTTP {
+			check.Status = 200 // Version 1 requires a status.
+		}
 		if len(path) > 0 {
 			setField(v.Elem(), path)
 		}

@@ -78,7 +78,6 @@ var hostEvents = []everydayEvent{
 	{name: "disk slow", row: harmless, begin: slowDisk(300 * time.Millisecond)},
 	// This disk has no reserve, so the daemon restarts once it can write again.
 	{name: "disk full", row: failover, begin: func(w *World, h *Host) func() {
-		w.disturb(h)
 		h.FullDisk(true)
 		return func() { h.FullDisk(false) }
 	}},

@@ -1,12 +1,15 @@
 package world
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
+	"vipd/cluster/status/overview"
 	"vipd/e2e/need"
 )
 
@@ -61,6 +64,22 @@ func TestStandbyReturnsBehindACutLink(t *testing.T) {
 	})
 }
 
+// A host that has booted has no state, and the leader cannot send it one.
+func TestStandbyBootsBehindACutLink(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [http]")), func(w *World) {
+		w.expect(failedCheck, failover)
+		a, b := w.Host("a"), w.Host("b")
+		w.CutPath(a, b)
+		b.PowerOff()
+		w.Sleep(8 * time.Second)
+		w.token(w.awaitLeader(b, w.Host("c")))
+		b.Start()
+		w.Within(recoveryTime, "b is next in line", func() bool { return len(w.why(w.Host("c"), "g1").Next) > 0 })
+		a.SetService(false)
+		w.awaitHolder("g1", b, checkFailoverTime+failoverTime)
+	})
+}
+
 // Raft needs only TCP, so a leader that receives no datagrams is not deposed. It has to step down by itself.
 func TestDeafLeaderStepsDown(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {
@@ -72,12 +91,13 @@ func TestDeafLeaderStepsDown(t *testing.T) {
 	})
 }
 
-// Reports about many checks do not fit into one frame unless they are compressed.
+// Reports about many checks do not fit into one frame, even if they are compressed.
 func TestManyChecksNeedNoFragments(t *testing.T) {
 	var groups, checks []string
-	for i := range 32 {
-		groups = append(groups, group(i+1, fmt.Sprintf("checks: [c%d]", i), "priorities: {a: 150}"))
-		checks = append(checks, fmt.Sprintf("- {name: c%d, interface: %s}\n", i, serviceLink))
+	for i := range 48 {
+		name := fmt.Sprintf("c%.24x", sha256.Sum256([]byte{byte(i)}))
+		groups = append(groups, group(i+1, "checks: ["+name+"]", "priorities: {a: 150}"))
+		checks = append(checks, fmt.Sprintf("- {name: %s, interface: %s}\n", name, serviceLink))
 	}
 	spec := "groups:\n" + strings.Join(groups, "") + "checks:\n" + strings.Join(checks, "")
 	Play(t, Setup{Hosts: 3, Witness: true, Spec: spec}, func(w *World) {
@@ -146,5 +166,96 @@ func TestFallbackKeepsStrictGroupsApart(t *testing.T) {
 		w.Holder("g2").PowerOff()
 		w.stays("g1", holder, settleTimeout)
 		w.expectNoHolder("g2", "only the holder of g1 is left")
+	})
+}
+
+func TestCleanStopHandsOverDuringAPause(t *testing.T) {
+	for _, leads := range []victim{theHolder, leadingHolder} {
+		setup := everydaySetups[0]
+		Play(t, setup.Setup, func(w *World) {
+			w.expect(plannedMove)
+			holder := setup.prepare(w, leads)[theHolder]
+			mustCall(holder, api.PauseRequest{On: true})
+			holder.Stop()
+			next := w.awaitTakeover("g1", holder, handoverTime)
+			holder.Start()
+			w.stays("g1", next, settleTimeout)
+		})
+	}
+}
+
+// The preferred host looks healthy, but cannot learn that it has been given the group.
+func TestHistoryHasNoMovesToAHostWithoutTCP(t *testing.T) {
+	setup := everydaySetups[0]
+	Play(t, setup.Setup, func(w *World) {
+		w.expect(failedCheck)
+		a := setup.prepare(w, theHolder)[theHolder]
+		a.SetService(false)
+		b := w.awaitTakeover("g1", a, checkFailoverTime)
+		w.Sleep(placementTime)
+		began := time.Now()
+		w.BlockTCP(a)
+		a.SetService(true)
+		w.Sleep(settleTimeout)
+		generation := w.why(b, "g1").Generation
+		w.stays("g1", b, settleTimeout)
+		if now := w.why(b, "g1").Generation; now != generation {
+			w.Fail("the leader keeps assigning the group: generation %d follows %d", now, generation)
+		}
+		for _, e := range eventsAt(b, began) {
+			if e.Kind == state.EventHolder {
+				w.Fail("the history has the move %s", overview.EventText(e))
+			}
+		}
+	})
+}
+
+func TestDrainFailsWhileItsGroupIsDown(t *testing.T) {
+	t.Run("no host takes over", func(t *testing.T) {
+		Play(t, withWitness(serviceNetwork, web()), func(w *World) {
+			b := w.Host("b")
+			mustCall(b, api.DrainRequest{Node: "b", On: true})
+			mustCall(b, api.PauseRequest{On: true})
+			w.Host("a").PowerOff()
+			w.Sleep(recoveryTime)
+			expectRefusal(b, api.DrainRequest{Node: "a", On: true, DryRun: true}, "g1 has been down since a lost it")
+			expectRefusal(b, api.DrainRequest{Node: "a", On: true}, "a is drained, but its groups are down (g1: ")
+		})
+	})
+	t.Run("the service does not start", func(t *testing.T) {
+		Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+			w.judgeOnlySafety()
+			w.Host("b").SetService(false)
+			_, err := callWithin(time.Minute, w.Host("a"), api.DrainRequest{Node: "a", On: true})
+			if err == nil || !strings.Contains(err.Error(), "g1: a health check failed on b") {
+				w.Fail("the drain ends with %v", err)
+			}
+		})
+	})
+}
+
+func TestPreferredHostWithABadCableDoesNotPreempt(t *testing.T) {
+	Play(t, withWitness(managementNetwork, web("checks: [http]")), func(w *World) {
+		w.expect(failedCheck)
+		a, b := w.Host("a"), w.Host("b")
+		a.SetService(false)
+		repair := w.DamageCable(a, serviceNetwork, 0.4)
+		w.Sleep(damping)
+		a.SetService(true)
+		w.stays("g1", b, damping)
+		repair()
+		w.awaitHolder("g1", a, damping)
+	})
+}
+
+// The hosts cannot compare what they reach, but the holder has lost its clients and the witness hears the standby.
+func TestDeadPortBehindACutPath(t *testing.T) {
+	Play(t, withWitness(managementNetwork, web()), func(w *World) {
+		w.expect(deadPort)
+		a, b := w.Host("a"), w.Host("b")
+		w.CutPath(a, b)
+		w.stays("g1", a, settleTimeout)
+		w.CutCable(a, serviceNetwork)
+		w.awaitHolder("g1", b, portFailoverTime)
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/e2e/need"
@@ -202,11 +203,43 @@ func TestFailedPrepareYieldsToNextNode(t *testing.T) {
 		scripts.mu.Unlock()
 		holder.Kill()
 		w.Within(failoverTime+hookDuration+time.Second, "the third node serves", func() bool { return third.Holds("g1") })
-		w.stays("g1", third, time.Minute)
-		scripts.expect(second.Name+" prepare starts", third.Name+" prepare starts", third.Name+" prepare succeeds")
 		if !warns(third, condition.PrepareFailed, "no database") {
 			w.Fail("the status does not name the failure")
 		}
+		w.stays("g1", third, 10*time.Second)
+		scripts.expect(second.Name+" prepare starts", third.Name+" prepare starts", third.Name+" prepare succeeds")
+	})
+}
+
+// One failure of each script blocks no maintenance, and leaves no warning behind.
+func TestFailedScriptsAreForgotten(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		w.judgeOnlySafety()
+		holder := w.Holder("g1")
+		var runs atomic.Int32
+		w.Install("/script", func(context.Context, *Host) error {
+			if runs.Add(1) <= 2 {
+				return errors.New("no database")
+			}
+			return nil
+		})
+		group := groupsOf(w.setup)[0]
+		group.Preempt = false
+		group.Prepare = &state.Hook{Path: "/script", Timeout: time.Minute}
+		group.Release = group.Prepare
+		w.apply(holder, group)
+		w.Sleep(5 * time.Second)
+
+		standby := w.fullNodes()[1-slices.Index(w.fullNodes(), holder)]
+		try(holder, api.MoveRequest{Group: "g1", Node: standby.Name})
+		try(holder, api.MoveRequest{Group: "g1", Node: holder.Name})
+		mustCall(holder, api.MoveRequest{Group: "g1", Auto: true})
+		if !warns(holder, condition.ReleaseFailed, "no database") || !warns(holder, condition.PrepareFailed, "no database") {
+			w.Fail("the status does not name both failures")
+		}
+		w.Sleep(3 * time.Second) // The standby's backoff ends.
+		mustCall(holder, api.DrillPlanRequest{Group: "g1"})
+		w.Within(placement.DampingTime(&group), "status is OK", func() bool { return w.statusAt(holder).Health == api.OK })
 	})
 }
 

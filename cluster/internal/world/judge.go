@@ -79,11 +79,7 @@ func (w *World) limit(group string, rows ...row) (sum time.Duration) {
 func (t *terms) include(g *state.Group, checks map[string]*state.Check) {
 	for _, use := range g.Checks {
 		c := checks[use.Name]
-		runs := c.Fall
-		if c.About == state.AboutOutside {
-			runs++ // Another host has to confirm that its own check still passes.
-		}
-		t.check = max(t.check, time.Duration(runs)*c.Interval+c.Timeout)
+		t.check = max(t.check, time.Duration(c.Fall)*c.Interval+c.Timeout)
 	}
 	if g.Prepare != nil {
 		t.prepare = prepareTime

@@ -17,6 +17,8 @@ type client struct {
 
 	holders []*Host // the hosts that have had the address, in order
 	outages []outage
+	// hadTwoHolders is set once two hosts have had the address at the same time, which the VRRP fallback permits.
+	hadTwoHolders bool
 	// disturbedAt is when the host that had the address was last unable to serve it well. It is zero if it never was.
 	disturbedAt time.Time
 
@@ -109,15 +111,18 @@ func (c *client) observe(w *World) {
 	g := w.orders.groups[c.group]
 	isOrdered := g != nil && slices.ContainsFunc(g.Addresses, func(a state.Address) bool { return a.Prefix == c.address.Prefix })
 	// VRRP elects a second holder if any host misses adverts.
-	losesAdverts := isOrdered && g.FallsBack() && slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.hasBadCable(g) }) &&
+	losesAdverts := isOrdered && g.FallsBack() && slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.lossFor(g) > 0 }) &&
 		!c.holder().reachesQuorum(g, 1)
-	if !isOrdered || !c.holder().couldHold(g) || c.holder().hasBadCable(g) || losesAdverts {
+	if !isOrdered || !c.holder().couldHold(g) || c.holder().lossFor(g) > 0 || losesAdverts {
 		c.disturbedAt = now
 	}
 	holder := w.serverOf(ip)
 	if holder != nil && !c.holder().serves(ip) {
 		c.holders = append(c.holders, holder)
 	}
+
+	isSecondHolder := func(h *Host) bool { return h != holder && h.serves(ip) }
+	c.hadTwoHolders = c.hadTwoHolders || (isOrdered && g.FallsBack() && slices.ContainsFunc(w.hosts, isSecondHolder))
 
 	wasDown := c.isDown
 	c.isDown = !isOrdered || !c.isServedBy(w.network.neighbors[ip], g)

@@ -10,8 +10,8 @@ import (
 // This file says what is possible in the world, from the state of its machines, cables and services and from the operator's
 // orders. It reads nothing from inside a daemon. All functions need the world's mu.
 
-// couldHold reports whether a correct vipd could serve a group's clients from this host. It cannot count on a quorum that it
-// reaches only through a bad cable.
+// couldHold reports whether a correct vipd could serve a group's clients from this host. It cannot count on clients or a
+// quorum that it reaches only through a bad cable.
 func (h *Host) couldHold(g *state.Group) bool { return h.couldHoldDespite(0, g) }
 
 // mightSucceed reports whether the host might hold a group if its holder crashed. A service with roles would then make it the
@@ -25,7 +25,8 @@ func (h *Host) mightSucceed(g *state.Group) bool {
 func (h *Host) couldHoldDespite(loss float64, g *state.Group) bool {
 	o := h.world.orders
 	isAllowed := g.Allows(&state.Node{Name: h.Name}) && !h.isWitness() && !o.drained[h.Name]
-	return isAllowed && h.runsVipd() && h.couldServe(g) && (g.FallsBack() || h.reachesQuorum(g, loss))
+	isReady := h.runsVipd() && !h.mayBeRestarting() && h.couldServe(g) && h.lossFor(g) <= max(loss, 0.01)
+	return isAllowed && isReady && (g.FallsBack() || h.reachesQuorum(g, loss))
 }
 
 // couldServe reports whether clients would be served if the host had the addresses of a group and of its `together` set.
@@ -52,10 +53,14 @@ func (h *Host) providesService(g *state.Group) bool {
 	})
 }
 
-// hasBadCable reports whether the host loses frames on a network that a group's set uses.
-func (h *Host) hasBadCable(g *state.Group) bool {
-	isLossy := func(a state.Address) bool { return h.ports[a.Interface].loss > 0 }
-	return slices.ContainsFunc(h.world.orders.setOf(g), func(g *state.Group) bool { return slices.ContainsFunc(g.Addresses, isLossy) })
+// lossFor returns the highest share of frames that the host loses on a network of a group's set.
+func (h *Host) lossFor(g *state.Group) (loss float64) {
+	for _, member := range h.world.orders.setOf(g) {
+		for _, a := range member.Addresses {
+			loss = max(loss, h.ports[a.Interface].loss)
+		}
+	}
+	return loss
 }
 
 func (h *Host) runsVipd() bool {
@@ -90,7 +95,9 @@ func (h *Host) reachesQuorum(g *state.Group, maxLoss float64) bool {
 
 // remembersItsGrants reports whether a running voter can know what it has granted. Until then, it must not grant anything.
 func (h *Host) remembersItsGrants() bool {
-	const restartsWithin = 5 * time.Second // after its disk has become writable again
-	hasLostWrites := h.isRestored || time.Since(h.diskFreedAt) < restartsWithin
+	hasLostWrites := h.isRestored || h.mayBeRestarting()
 	return !hasLostWrites && time.Since(latest(h.process.startedAt, h.resumed)) > h.world.orders.longestLease
 }
+
+// mayBeRestarting reports whether the host's disk has just become writable again, which makes its daemon restart.
+func (h *Host) mayBeRestarting() bool { return time.Since(h.diskFreedAt) < 5*time.Second }

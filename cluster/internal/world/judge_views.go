@@ -156,6 +156,9 @@ func (c *client) compare(history overview.GroupHistory) (complaints []string) {
 	for _, tenure := range history.Tenures {
 		holders = append(holders, c.holder().world.Host(tenure.Node))
 	}
+	if c.hadTwoHolders && holders[len(holders)-1] == c.holder() {
+		return nil // Neither of two holders can know which one the clients used, so only the end has to be right.
+	}
 	if holders = slices.Compact(holders); !slices.Equal(holders, c.holders) {
 		complaints = append(complaints, fmt.Sprintf("%s was held by %s, but the history has %s", c, names(c.holders), names(holders)))
 	}

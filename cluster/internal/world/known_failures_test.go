@@ -17,62 +17,15 @@ type knownFailure struct {
 
 var knownFailures = []knownFailure{
 	{
-		defect:    "Status and the history take a standby's failed service check for an outage",
-		trial:     `^service check.*(eth. (loses|cut|pulled)|standby: (machine|daemon hangs))`,
-		complaint: `but the history has [0-9]|is unreachable .* but clients are served`,
-	},
-	{
-		defect:    "The history lacks the moment for which a fence closes before a late renewal",
-		trial:     `loses 40 percent`,
-		complaint: `was down for [0-9.]+ms, but the history has only`,
-	},
-	{
-		defect:    "A node that misses a new holder's reports says that nobody serves",
-		trial:     `holder: .* loses 40 percent`,
-		complaint: `is down on .* but clients are served`,
-
-		isRare: true,
-	},
-	{
-		defect:    "The history has moves to hosts that never served",
-		trial:     `service fails everywhere|switch reboots|loses 40 percent`,
-		complaint: `was held by .* but the history has`,
-	},
-	{
-		defect:    "The history lacks moves and outages of the VRRP fallback",
-		trial:     `^(router )?pair`,
-		complaint: `but the history has`,
-	},
-	{
-		defect:    "A group moves when a check begins or ends to fail on all hosts, and the history is wrong about it",
-		trial:     `gateway ignores checks|^(weighted|service) check.*service fails everywhere`,
-		complaint: `was held by [a-z,]+$|was down for ([0-9.]+[mµ]s|1\.[0-9]+s), want at most|but the history has`,
-	},
-	{
-		defect:    "A dead port goes unnoticed while the path between two hosts is cut or loses frames",
-		trial:     `eth. (cut|drops).*(path to a peer cut|eth. loses)|(path to a peer cut|eth. loses).*eth. (cut|drops)`,
-		complaint: `was down for .* want at most`,
-
-		isRare: true,
-	},
-	{
-		defect:    "The fallback starts late if a host of a pair restarts while its peer has a fault",
-		trial:     `^(router )?pair.*: .*: (daemon crashes and restarts|daemon restarted|disk full)`,
-		complaint: `was down for ([5-9]|1[0-2])\.[0-9]+s, want at most`,
-
-		isRare: true,
-	},
-	{
-		defect:    "A preferred host with a bad cable takes its group back, and loses it again",
-		trial:     `loses 40 percent, 30s`,
-		complaint: `was down for [0-9.]+ms after .* had healed`,
-
-		isRare: true,
-	},
-	{
 		defect:    "A vrrp section delays the move back to a host that was cut off",
 		trial:     `^vrrp section.*holder: (UDP blocked|eth0|machine)`,
 		complaint: `was down for [345]\.[0-9]+s, (want at most|but the history has [0-9])`,
+	},
+	{
+		defect:    "A restarted holder's virtual router waits for a master that cannot exist",
+		trial:     `^router pair without a link.*TCP blocked.*holder: daemon crashes`,
+		complaint: `was down for 5\.[0-9]+s, want at most`,
+		isRare:    true,
 	},
 	{
 		defect:    "A group depends on the cluster's network although it uses another one",

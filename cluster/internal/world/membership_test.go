@@ -239,18 +239,12 @@ func TestLeaderLeaves(t *testing.T) {
 	})
 }
 
-// No node takes over from a holder that stops during a pause, so the holder must be drained before it can leave.
 func TestHolderLeavesDuringPause(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {
 		_, holder, _ := roles(w)
 		mustCall(holder, api.PauseRequest{On: true})
-		expectRefusal(holder, api.LeaveRequest{}, "first run `vipctl drain "+holder.Name+"`")
-		w.stays("g1", holder, time.Second)
-
-		expectHandover(w, holder, func() { mustCall(holder, api.DrainRequest{Node: holder.Name, On: true}) })
-		next := w.Holder("g1")
-		mustCall(holder, api.LeaveRequest{})
-		w.stays("g1", next, 5*time.Second)
+		expectHandover(w, holder, func() { mustCall(holder, api.LeaveRequest{}) })
+		w.stays("g1", w.Holder("g1"), 5*time.Second)
 	})
 }
 

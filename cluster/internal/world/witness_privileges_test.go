@@ -48,7 +48,7 @@ func TestWitnessCannotCommand(t *testing.T) {
 				w.Fail("the witness calls %s: got error %v, want %v", what, err, trust.ErrWitness)
 			}
 		}
-		for _, method := range []string{"preflight", "drill-hooks", "rotate", "abort-rotation", "secret"} {
+		for _, method := range []string{"preflight", "retest", "drill-hooks", "rotate", "abort-rotation", "secret"} {
 			expectDenied(method, method, struct{}{})
 		}
 		expectDenied("join", "join", map[string]any{"node": state.Node{Name: "z", DataDirID: "z"}})

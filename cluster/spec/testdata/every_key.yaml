@@ -13,6 +13,7 @@ groups:
   probe: false
   guard: arp
   keep_connections: true
+  on_shared_failure: release
   priorities: {n1: 150, n3: 0}
   priority: 90
   preempt: true
@@ -70,7 +71,7 @@ groups:
   vrrp: {virtual_router_id: 52, version: 3, advert_int: 100ms, v3_checksum_as_v2: true, virtual_mac: true, virtual_mac_name: inside}
 checks:
 - name: http
-  http: {url: "https://127.0.0.1/health?a=1&b=2", status: 204, follow: true, insecure: true, certificate: /etc/vipd/client.pem}
+  http: {url: "https://127.0.0.1/health?a=1&b=2", host: example.org, status: 204, follow: true, insecure: true, certificate: /etc/vipd/client.pem}
   interval: 2s
   timeout: 1s
   fall: 2

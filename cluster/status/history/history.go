@@ -30,6 +30,7 @@ type Options struct {
 	Replica  consensus.Replica
 	Proposer consensus.Proposer
 	Lease    Lease
+	Gate     *lease.Gate
 	Clock    platform.Clock
 	Log      *slog.Logger
 	Health   *health.Store
@@ -53,8 +54,8 @@ func New(o Options) *History {
 	node := o.Self.Node
 	lastLoss := func() lease.QuorumLoss { return o.Lease.Status().LastLoss }
 	outages := NewOutages(OutagesOptions{
-		Node: node, Clock: o.Clock, Snapshot: o.Snapshot, LastLoss: lastLoss,
-		Triggers: []*loop.Topic{o.Health.Changed.Later(), o.ActiveChanged.Later()},
+		Node: node, Clock: o.Clock, Snapshot: o.Snapshot, LastLoss: lastLoss, LastLapse: o.Gate.LastLapse,
+		Triggers: []*loop.Topic{o.Health.Changed.Later(), o.ActiveChanged.Later(), o.Gate.Changed.Later()},
 	})
 	explainer := &Explainer{Self: o.Self, Health: o.Health, LastLoss: lastLoss}
 	return &History{

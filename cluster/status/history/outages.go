@@ -28,6 +28,8 @@ type OutagesOptions struct {
 	Snapshot func() status.Input
 	// LastLoss returns this node's latest loss of its lease.
 	LastLoss func() lease.QuorumLoss
+	// LastLapse returns when the fence last closed before a late renewal.
+	LastLapse func() lease.Lapse
 	// Triggers are notified when the state of a group may have changed.
 	Triggers []*loop.Topic
 }
@@ -45,14 +47,15 @@ type Outages struct {
 	firstSampledAt promise.Instant
 	sampledAt      promise.Instant
 	seenLoss       promise.Instant // the start of the latest loss of the lease at that time
+	seenLapse      lease.Lapse
 	groups         map[string]*timeline
 	finished       []outage
 }
 
 // timeline is what this node has seen of one group.
 type timeline struct {
-	last    period
-	current status.Service
+	last, before period
+	current      status.Service
 	// problem is why the group has not worked on this node since the last period, and heldHere is set if it was here.
 	problem  string
 	heldHere bool
@@ -64,6 +67,7 @@ type period struct {
 	// from is the earliest time at which the period can have begun. It is zero if this process does not know one.
 	from, until promise.Instant
 	isOrderly   bool // the holder handed the group over, and nothing had failed
+	hadClients  bool // a service check has passed from another host
 }
 
 // outage is the time from the end of a period until this node served the group's clients.
@@ -73,6 +77,8 @@ type outage struct {
 	endedAt  promise.Instant
 	problem  string // see timeline
 	heldHere bool
+	// wasMissed is set if this node has learned of the period only from its holder's report of the handover.
+	wasMissed bool
 	// awaitsClient is set while another host's service check may still show that the outage has not ended.
 	awaitsClient bool
 }
@@ -86,15 +92,15 @@ func NewOutages(opts OutagesOptions) *Outages {
 func (o *Outages) Run(ctx context.Context) error {
 	loop.Run(ctx, o.wake, func() time.Duration {
 		began := time.Now()
-		loss := o.opts.LastLoss()
-		o.sample(o.opts.Snapshot(), loss, o.opts.Clock.Now())
+		loss, lapse := o.opts.LastLoss(), o.opts.LastLapse()
+		o.sample(o.opts.Snapshot(), loss, lapse, o.opts.Clock.Now())
 		loop.Sleep(ctx, min(restFactor*time.Since(began), batchDelay/2))
 		return loop.UntilTick()
 	})
 	return nil
 }
 
-func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, now promise.Instant) {
+func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, lapse lease.Lapse, now promise.Instant) {
 	view := in.State
 	if self := view.Nodes[o.opts.Node]; self == nil || self.IsWitness() {
 		return
@@ -108,16 +114,16 @@ func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, now promise.Ins
 	o.sampledAt = now
 	// After a stall, a node can regain its lease and its groups before the next snapshot.
 	missedLoss := loss.Since != o.seenLoss && loss.Duration() > 0
+	wasStalled := loss.Why.Cause == state.DaemonStalled || loss.Why.Cause == state.HostSuspended
+	missedLapse := lapse != o.seenLapse
 	o.seenLoss = loss.Since
+	o.seenLapse = lapse
 	maps.DeleteFunc(o.groups, func(name string, _ *timeline) bool { return view.Groups[name] == nil })
 	o.finished = slices.DeleteFunc(o.finished, func(ended outage) bool { return view.Groups[ended.group] == nil })
 
 	for i := range o.finished {
-		// The previous holder's account of a failure can arrive just after the takeover.
-		ended := &o.finished[i]
-		isPlanned := view.Assignments[ended.group].Reason.Cause.IsPlanned()
-		if now.Sub(ended.endedAt) < batchDelay && !isPlanned {
-			ended.after.shorten(services, ended.group, now)
+		if ended := &o.finished[i]; now.Sub(ended.endedAt) < batchDelay {
+			ended.revise(services, view, now)
 		}
 	}
 	for name := range view.Groups {
@@ -125,17 +131,72 @@ func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, now promise.Ins
 			o.groups[name] = &timeline{}
 		}
 		t := o.groups[name]
-		if missedLoss && t.current.Works && t.current.Holder == o.opts.Node {
-			t.current.Works = false
-			t.last.until = min(t.last.until, loss.Since)
+		switch {
+		case !t.current.Works || t.current.Holder != o.opts.Node:
+		case missedLoss && (wasStalled || !view.Groups[name].FallsBack()):
+			t.interrupt(loss.Since, "")
+		case missedLapse:
+			t.interrupt(lapse.Since.Add(-view.Profile.Margin), "its lease was renewed too late")
 		}
 		service := services.Of(name)
+		if t.current.Works && t.current.Holder == o.opts.Node {
+			if node, ago := services.HandedOver(name); node != "" && now.Add(-ago).Sub(t.last.from) > view.Profile.Lease {
+				t.interrupt(now.Add(-ago-1), "") // That node has served too, in the fallback, and its clients have now come back.
+			}
+		}
 		if service.IsUntested && t.current.Works && t.current.Holder == service.Holder {
 			service.Works = true // A check that starts over says nothing about the service.
 		}
+		service = o.applyClients(t, name, service)
 		t.follow(services, name, service, now, isContinuous)
-		o.advance(t, view, name, service, now)
-		o.confirm(t, name)
+		o.advance(t, services, view, name, service, now)
+	}
+}
+
+// applyClients takes in the service checks that other hosts run as clients, and returns the corrected service. Their failure is
+// no outage by itself, because a service may admit its clients and refuse the other hosts. But if they reached the previous
+// holder and have never reached this one, the takeover has not been shown to end the outage. The caller holds mu.
+func (o *Outages) applyClients(t *timeline, group string, service status.Service) status.Service {
+	isSameHolder := service.Holder == t.last.holder
+	t.last.hadClients = t.last.hadClients || (isSameHolder && len(service.Clients) > 0)
+	i := slices.IndexFunc(o.finished, func(ended outage) bool { return ended.group == group && ended.awaitsClient })
+	if service.IsDoubted && isSameHolder && !t.last.hadClients && t.before.hadClients && t.before.holder != service.Holder {
+		t.last, t.before = t.before, period{}
+		t.current.Works = false
+		if i >= 0 {
+			o.finished = slices.Delete(o.finished, i, i+1)
+		}
+	} else if i >= 0 && (!service.AwaitsClient || !service.Works || !isSameHolder) {
+		o.finished[i].awaitsClient = false
+		o.ended.Notify()
+	}
+	if service.IsDoubted && t.last.hadClients && service.Holder != t.last.holder {
+		service.Works = false
+		service.Problem = "its service check failed from the other hosts"
+	}
+	return service
+}
+
+// interrupt ends the last period at a time between two snapshots.
+func (t *timeline) interrupt(at promise.Instant, problem string) {
+	t.current.Works = false
+	t.last.until = min(t.last.until, at)
+	t.last.isOrderly = false
+	t.problem = problem
+}
+
+// revise applies the previous holder's own account, which can arrive just after the takeover.
+func (o *outage) revise(services status.Services, view *state.State, now promise.Instant) {
+	node, ago := services.HandedOver(o.group)
+	// A holder that this node has seen can have served again while this node was cut off.
+	isNews := node != o.after.holder || now.Add(-ago).Sub(o.after.until) > view.Profile.Lease
+	switch {
+	case o.wasMissed:
+	case node != "" && isNews && now.Add(-ago).After(o.after.until):
+		o.after = period{holder: node, until: min(now.Add(-ago), o.endedAt), isOrderly: true}
+		o.wasMissed = true
+	case !view.Assignments[o.group].Reason.Cause.IsPlanned():
+		o.after.shorten(services, o.group, now)
 	}
 }
 
@@ -153,7 +214,9 @@ func (t *timeline) follow(
 
 // advance moves a timeline to the current snapshot, and begins a new period if the group works again or has moved. The
 // caller holds mu.
-func (o *Outages) advance(t *timeline, view *state.State, group string, service status.Service, now promise.Instant) {
+func (o *Outages) advance(
+	t *timeline, services status.Services, view *state.State, group string, service status.Service, now promise.Instant,
+) {
 	previous := t.current
 	t.current = service
 	isHere := service.Holder == o.opts.Node
@@ -173,7 +236,10 @@ func (o *Outages) advance(t *timeline, view *state.State, group string, service 
 		}
 	case !previous.Works || previous.Holder != service.Holder:
 		if isHere {
-			o.finished = append(o.finished, outage{group, t.last, now, t.problem, t.heldHere, service.AwaitsClient})
+			ended := outage{group: group, after: t.last, endedAt: now, problem: t.problem, heldHere: t.heldHere}
+			ended.awaitsClient = service.AwaitsClient && t.last.hadClients
+			ended.revise(services, view, now)
+			o.finished = append(o.finished, ended)
 			o.ended.Notify()
 		}
 		next := period{holder: service.Holder, until: now.Add(-view.Profile.Renew)}
@@ -183,21 +249,8 @@ func (o *Outages) advance(t *timeline, view *state.State, group string, service 
 		case t.last.holder != "" || previous.State == api.GroupDown || isHere:
 			next.from = next.until // This node saw the period begin, in a snapshot that lags by up to a renewal interval.
 		}
-		*t = timeline{last: next, current: service}
-	}
-}
-
-// confirm settles the end of an outage that awaits a client. If the client fails, the outage continues. The caller holds mu.
-func (o *Outages) confirm(t *timeline, group string) {
-	i := slices.IndexFunc(o.finished, func(ended outage) bool { return ended.group == group && ended.awaitsClient })
-	switch {
-	case i < 0:
-	case t.current.State == api.GroupUnreachable && t.current.Holder == o.opts.Node:
-		t.last = o.finished[i].after
-		o.finished = slices.Delete(o.finished, i, i+1)
-	case !t.current.AwaitsClient || !t.current.Works || t.current.Holder != o.opts.Node:
-		o.finished[i].awaitsClient = false
-		o.ended.Notify()
+		next.hadClients = len(service.Clients) > 0
+		*t = timeline{last: next, before: t.last, current: service}
 	}
 }
 

@@ -138,7 +138,7 @@ func (r *Recorder) measure(cluster health.Cluster) time.Duration {
 	defer r.mu.Unlock()
 	for _, ended := range due {
 		if view.Groups[ended.group] != nil {
-			r.active = append(r.active, r.describe(cluster, ended))
+			r.add(view, r.describe(cluster, ended))
 		}
 	}
 	wait := loop.UntilWoken
@@ -159,9 +159,22 @@ func (r *Recorder) measure(cluster health.Cluster) time.Duration {
 		}
 		// The takeover has ended no outage: either there was none, or the clients are still not served.
 		delete(r.takeovers, group)
-		r.active = append(r.active, state.GroupActive{Group: group, Generation: t.Generation, At: wallClock(t.At, now)})
+		r.add(view, state.GroupActive{
+			Group: group, Generation: t.Generation, At: wallClock(t.At, now), From: t.From, Why: t.Why, Continues: t.Continues,
+		})
 	}
 	return wait
+}
+
+// add queues an event, without what some member could not read yet.
+func (r *Recorder) add(view *state.State, active state.GroupActive) {
+	if view.Version < state.ComparisonVersion {
+		active.From, active.Continues = "", false
+	}
+	if active.From == r.opts.Node {
+		active.From = ""
+	}
+	r.active = append(r.active, active)
 }
 
 func wallClock(at, now promise.Instant) time.Time { return time.Now().Add(at.Sub(now)) }
@@ -185,14 +198,10 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 		t = serving.Takeover{}
 	}
 	active.At = wallClock(ended.endedAt, cluster.Now)
-	returnedAt := r.opts.Outages.opts.LastLoss().Until
-	wasAway := ended.after.holder != "" && ended.after.until.Before(returnedAt) && t.At.Sub(returnedAt) < health.MaxReportAge
-	if from := handedOverBy(view, ended.group); wasAway && t.Gap > 0 && from != "" {
-		// This node has got the group before a snapshot could show that the other one had been serving it.
-		t.Gap = min(t.Gap, t.At.Sub(returnedAt))
-		ended.after = period{holder: from, until: t.At.Add(-t.Gap), isOrderly: true}
-		t.After = lease.QuorumLoss{}
+	if ended.wasMissed {
+		t.After = lease.QuorumLoss{} // Another node served the group during that loss.
 	}
+	active.From = cmp.Or(t.From, ended.after.holder)
 	if ended.after.holder == r.opts.Node {
 		t.Gap = 0 // Nobody handed the group over, so the outage began before this node waited for it.
 	}
@@ -208,6 +217,8 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 		active.Why = t.After.Why
 	case ended.problem != "":
 		active.Why = state.Reason{Cause: state.NodeUnhealthy, Node: r.opts.Node, Detail: ended.problem}
+	case ended.wasMissed:
+		active.Why = state.Reason{Cause: state.NodeReturned, Node: r.opts.Node}
 	case ended.after.holder != "" && ended.after.holder != r.opts.Node:
 		active.Why = state.Reason{Cause: state.NodeFailed, Node: ended.after.holder}
 	case ended.after.holder == "" && t.Gap > 0:
@@ -215,23 +226,6 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 		active.Why = state.Reason{Cause: state.NodeFailed, Node: r.opts.Node}
 	}
 	return active
-}
-
-// handedOverBy returns the node that has served a group until its latest move, if that move is planned and still open.
-func handedOverBy(view *state.State, group string) string {
-	var move *state.Event
-	for _, e := range slices.Backward(view.History) {
-		switch {
-		case e.Group != group || (e.Kind != state.EventHolder && e.Kind != state.EventActive):
-		case move == nil && e.Why.Cause.IsPlanned() && !e.Fault && e.ServedSince().IsZero():
-			move = e
-		case move != nil && e.Node == move.From && !e.ServedSince().IsZero():
-			return move.From
-		default:
-			return ""
-		}
-	}
-	return ""
 }
 
 // downtime returns an upper bound on the length of an outage, or zero if none is known. t is the takeover that ended

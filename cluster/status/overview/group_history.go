@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -52,7 +53,7 @@ func GroupHistories(groups []api.GroupStatus, events []*state.Event, from, to ti
 	histories := make([]GroupHistory, len(groups))
 	for i, status := range groups {
 		r := newReplay(status, eventsByGroup[status.Name], from)
-		for _, e := range eventsByGroup[status.Name] {
+		for _, e := range asTheyHappened(eventsByGroup[status.Name]) {
 			r.apply(e)
 		}
 		r.finish(status, to)
@@ -65,13 +66,34 @@ func GroupHistories(groups []api.GroupStatus, events []*state.Event, from, to ti
 	return histories
 }
 
+// asTheyHappened returns the events of a group without the moves that were superseded before they were carried out. A node that
+// had no leader records its events late, so they are sorted by time.
+func asTheyHappened(recorded []*state.Event) (events []*state.Event) {
+	times := map[*state.Event]time.Time{}
+	var latest time.Time
+	for i, e := range recorded {
+		if times[e] = e.ServedSince(); times[e].After(latest) {
+			latest = times[e]
+		}
+		switch {
+		case !times[e].IsZero():
+		case e.Node != "" && i < len(recorded)-1:
+			continue
+		default:
+			times[e] = slices.MaxFunc([]time.Time{e.At, latest}, time.Time.Compare) // The leader's clock may be behind.
+		}
+		events = append(events, e)
+	}
+	slices.SortStableFunc(events, func(a, b *state.Event) int { return times[a].Compare(times[b]) })
+	return events
+}
+
 // replay turns the events of one group into tenures and outages.
 type replay struct {
 	tenures []Tenure
 	outages []Outage
 
 	current    Tenure       // has no Node while the group is unassigned
-	served     bool         // the current holder has begun to serve the group
 	unassigned *state.Event // the event that left the group without a holder; nil once it is served again
 }
 
@@ -89,29 +111,21 @@ func newReplay(status api.GroupStatus, events []*state.Event, from time.Time) *r
 	default:
 		first.Node = events[0].From
 	}
-	return &replay{current: first, served: true}
+	return &replay{current: first}
 }
 
 func (r *replay) apply(e *state.Event) {
-	if e.Kind == state.EventHolder {
-		r.endTenure(e.At)
-		r.current = Tenure{Node: e.Node, From: e.At, Event: e}
-		r.served = false
-		if e.Node == "" {
-			r.unassigned = e
-		}
-	}
-	if e.Kind == state.EventActive && r.unassigned != nil && e.At.After(r.unassigned.At) {
-		r.current = Tenure{Node: e.Node, From: e.At} // The failed holder has resumed before the log has named it again.
+	previous := r.current
+	r.endTenure(e.At)
+	r.current = Tenure{Node: e.Node, From: e.At, Event: e}
+	if e.Kind == state.EventActive {
+		r.current.Event = previous.Event
 	}
 	switch {
-	case e.ServedSince().IsZero():
-	case e.Node == r.current.Node:
+	case e.Node == "":
+		r.unassigned = cmp.Or(r.unassigned, e)
+	case !e.ServedSince().IsZero():
 		r.endOutage(e)
-	case e.Kind == state.EventActive && e.Duration > 0 && e.At.Before(r.current.From):
-		// The event of an earlier holder has been recorded after the next move.
-		r.outages = append(r.outages, Outage{From: e.At.Add(-e.Duration), To: e.At, Event: e})
-		slices.SortStableFunc(r.outages, func(a, b Outage) int { return a.From.Compare(b.From) })
 	}
 }
 
@@ -122,18 +136,14 @@ func (r *replay) endOutage(e *state.Event) {
 	if r.unassigned != nil && r.unassigned.At.Before(downSince) {
 		downSince = r.unassigned.At
 	}
-	if r.served && r.current.From.Before(downSince) {
-		r.endTenure(downSince) // The group was down without moving.
-	}
-	// The previous tenure was ended at the time of the move, but the measured downtime is more precise.
+	// The previous tenure was ended at the time of the event, but the measured downtime is more precise.
 	if last := len(r.tenures) - 1; last >= 0 && (e.Duration > 0 || r.tenures[last].To.After(downSince)) {
-		r.tenures[last].To = downSince
+		r.tenures[last].To = slices.MaxFunc([]time.Time{downSince, r.tenures[last].From}, time.Time.Compare)
 	}
 	if downSince.Before(servedAt) || e.EndsOutage() {
 		r.outages = append(r.outages, Outage{From: downSince, To: servedAt, Event: e, StartUnknown: e.Duration == 0})
 	}
 	r.current.From = servedAt
-	r.served = true
 	r.unassigned = nil
 }
 

@@ -108,7 +108,12 @@ func TestGroupHistories(t *testing.T) {
 		{
 			name:   "moved on before it was served",
 			events: []*state.Event{assigned(1000, "a", "b"), moved(1001, "b", "c", 1008, 8)},
-			want:   []string{"a 0-1000", "b 1000-1000", "c 1008-9000", "down 1000-1008"},
+			want:   []string{"a 0-1000", "c 1008-9000", "down 1000-1008"},
+		},
+		{
+			name:   "recorded after the move back",
+			events: []*state.Event{restored(500, "a", 100), moved(5000, "b", "a", 5000, 2), moved(3000, "a", "b", 3000, 1000)},
+			want:   []string{"a 0-400", "a 500-2000", "b 3000-4998", "a 5000-9000", "down 400-500", "down 2000-3000", "down 4998-5000"},
 		},
 		{
 			name:   "two losses of quorum",

@@ -338,6 +338,9 @@ func (m *merger) complete() {
 // result returns the groups that can be applied, and the drafts.
 func (m *merger) result() (s spec.Spec, drafts []Draft) {
 	for _, g := range m.groups {
+		if len(g.Checks) > 0 {
+			g.OnSharedFailure = state.SharedFailureRelease // The group must behave as in keepalived after `vrrp` is removed, too.
+		}
 		if prerequisites := m.prerequisites(g); len(prerequisites) > 0 {
 			drafts = append(drafts, Draft{Group: g.Group, Prerequisites: prerequisites})
 		} else {

@@ -1,0 +1,61 @@
+package check
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"vipd/cluster/loop"
+)
+
+// repeat starts a run at due and then once per interval, and passes each outcome to record. It returns when ctx has ended and
+// the last run has returned.
+func (t *task) repeat(ctx context.Context, due time.Time, record func(outcome)) {
+	interval := t.check.Interval
+	for {
+		var recording sync.WaitGroup // The next turn may go to a peer that record is waiting for.
+		t.runOnce(ctx, func(o outcome) { recording.Go(func() { record(o) }) })
+		recording.Wait()
+		// The schedule does not drift with the duration of the runs. A run that is only a little late still takes place, because
+		// the default timeout ends the previous one just after it was due.
+		due = due.Add(interval)
+		for time.Since(due) > interval/10 {
+			due = due.Add(interval)
+		}
+		if !loop.Sleep(ctx, time.Until(due)) {
+			return
+		}
+	}
+}
+
+// runOnce waits for its turn and runs the check. It records a failure as soon as the timeout expires, but returns only when the
+// run has returned. A script that ignores SIGTERM takes two more seconds.
+func (t *task) runOnce(ctx context.Context, record func(outcome)) {
+	select {
+	case t.turn <- struct{}{}:
+		defer func() { <-t.turn }()
+	case <-ctx.Done():
+		return
+	}
+	began := time.Now()
+	timeout := t.check.Timeout
+	runCtx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var running sync.WaitGroup
+	defer running.Wait()
+	finished := make(chan outcome, 1)
+	running.Go(func() { finished <- t.run(runCtx) })
+
+	var o outcome
+	select {
+	case o = <-finished:
+	case <-runCtx.Done():
+	}
+	if runCtx.Err() != nil {
+		o = outcome{Text: "timed out after " + timeout.String(), NoResponse: true}
+	}
+	o.Began = began
+	if ctx.Err() == nil {
+		record(o)
+	}
+}

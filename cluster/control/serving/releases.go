@@ -1,0 +1,46 @@
+package serving
+
+import (
+	"maps"
+	"time"
+
+	"vipd/cluster/core/state"
+)
+
+// A node that returns from a partition can get a group before it has seen that another one served it meanwhile. That node's
+// report tells it, so that the history has the right downtime.
+
+// releaseReportedFor outlasts the loss of one report.
+const releaseReportedFor = 1500 * time.Millisecond
+
+// noteReleases records the groups that worked on this node until this step. served has those that stay.
+func (r *Reconciler) noteReleases(o observation, served []state.Holding) {
+	if o.leaseAcquiredAt.After(o.now) && o.fallback == nil {
+		return // The fence closed some time ago.
+	}
+	released := maps.Clone(r.Active().Groups)
+	for _, h := range served {
+		delete(released, h.Group)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name := range released {
+		isFit := o.fitness.Ineligible[name] == "" && o.fitness.Refused[name] == ""
+		if g := o.groups[name]; g != nil && isFit && !o.hasFailingCheck(g) {
+			r.releasedAt[name] = o.now
+		}
+	}
+}
+
+// recentReleases returns [Status.Released]. The caller holds mu.
+func (r *Reconciler) recentReleases() map[string]time.Duration {
+	now := r.opts.Clock.Now()
+	ages := map[string]time.Duration{}
+	for group, at := range r.releasedAt {
+		if ages[group] = now.Sub(at); ages[group] > releaseReportedFor {
+			delete(ages, group)
+			delete(r.releasedAt, group)
+		}
+	}
+	return ages
+}
