@@ -59,6 +59,7 @@ type timeline struct {
 	// problem is why the group has not worked on this node since the last period, and heldHere is set if it was here.
 	problem  string
 	heldHere bool
+	doubted  string // a holder since the last period that no client has reached
 }
 
 // period is a time in which one node served a group's clients. The zero period means that none is known.
@@ -77,6 +78,7 @@ type outage struct {
 	endedAt  promise.Instant
 	problem  string // see timeline
 	heldHere bool
+	doubted  string
 	// wasMissed is set if this node has learned of the period only from its holder's report of the handover.
 	wasMissed bool
 	// awaitsClient is set while another host's service check may still show that the outage has not ended.
@@ -171,6 +173,7 @@ func (o *Outages) applyClients(t *timeline, group string, service status.Service
 		o.ended.Notify()
 	}
 	if service.IsDoubted && t.last.hadClients && service.Holder != t.last.holder {
+		t.doubted = service.Holder
 		service.Works = false
 		service.Problem = "its service check failed from the other hosts"
 	}
@@ -192,7 +195,7 @@ func (o *outage) revise(services status.Services, view *state.State, now promise
 	isNews := node != o.after.holder || now.Add(-ago).Sub(o.after.until) > view.Profile.Lease
 	switch {
 	case o.wasMissed:
-	case node != "" && isNews && now.Add(-ago).After(o.after.until):
+	case node != "" && node != o.doubted && isNews && now.Add(-ago).After(o.after.until):
 		o.after = period{holder: node, until: min(now.Add(-ago), o.endedAt), isOrderly: true}
 		o.wasMissed = true
 	case !view.Assignments[o.group].Reason.Cause.IsPlanned():
@@ -236,7 +239,7 @@ func (o *Outages) advance(
 		}
 	case !previous.Works || previous.Holder != service.Holder:
 		if isHere {
-			ended := outage{group: group, after: t.last, endedAt: now, problem: t.problem, heldHere: t.heldHere}
+			ended := outage{group: group, after: t.last, endedAt: now, problem: t.problem, heldHere: t.heldHere, doubted: t.doubted}
 			ended.awaitsClient = service.AwaitsClient && t.last.hadClients
 			ended.revise(services, view, now)
 			o.finished = append(o.finished, ended)
