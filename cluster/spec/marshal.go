@@ -87,7 +87,8 @@ func (e *encoder) mapping(rule string, in Ancestors, v reflect.Value, depth int)
 		at := JoinKeys(rule, name)
 		_, hasDefault := e.rules[at].valueIn(in, field.Type())
 		isOmitted := !hasDefault && omits(tag) && isEmpty(field)
-		if isOmitted || e.rules[at].isDefault(in, field) {
+		isPrinted := e.rules[at].Printed != "" && field.String() == e.rules[at].Printed
+		if isOmitted || (e.rules[at].isDefault(in, field) && !isPrinted) {
 			continue
 		}
 		lines := depth == 0 || strings.HasSuffix(tag.Get("yaml"), ",lines")

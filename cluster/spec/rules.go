@@ -25,6 +25,8 @@ type Bound struct {
 	// Default is the value for an absent key, or a func(Ancestors) any that computes it. For a string, the empty value
 	// also means the default.
 	Default any
+	// Printed is a value that is printed even if it is the default, because that default depends on distant keys.
+	Printed string
 	// Parse overrides the type's parser. It may return a Problem to supply a remedy.
 	Parse func(text string) (any, error)
 }

@@ -77,6 +77,7 @@ var rules = Rules{
 		Default: func(in Ancestors) any {
 			return string(defaultAbout(Enclosing[state.Check](in), Enclosing[Spec](in).Groups))
 		},
+		Printed: string(state.AboutService),
 	},
 	"checks[].init_fail": {Default: false},
 	"checks[].reverse":   {Default: false},
