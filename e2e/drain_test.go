@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -56,31 +55,28 @@ func TestDrainOneByOne(t *testing.T) {
 	s.step("paused", func(s *scenario) { s.pausedRestart(w) })
 }
 
-// pausedRestart restarts a holder while moves are paused. Its groups wait for it.
+// pausedRestart restarts a holder while moves are paused. It hands its groups over, and they do not return before the resume.
 func (s *scenario) pausedRestart(w *watch) {
 	holder := s.holder("g0")
 	others := s.Except(holder)
-	before := map[string]string{}
-	for group := range s.holdersBy(others[0]) {
-		before[group] = s.holder(group).Name // waits for moves that are still being reported
-	}
 	_, err := api.Call(s.Wait(), others[0].Client, api.PauseRequest{On: true, Reason: "a restart"})
 	s.Must(err)
 	w.step("%s is stopped while moves are paused", holder)
 	s.Must(holder.Terminate(s.Wait()))
-	s.Must(s.AwaitGroup(s.Wait(), "g0", "has no holder", func(g api.GroupStatus) bool { return g.State == api.GroupDown }))
+	isHandedOver := func(g api.GroupStatus) bool { return g.State.Up() && g.Holder != holder.Name }
+	for group := range s.holdersBy(others[0]) {
+		s.Must(s.AwaitGroup(s.Wait(), group, "is on another node", isHandedOver))
+	}
+	before := s.holdersBy(others[0])
 	if predicted := s.simulate(api.SimulateRequest{NodesDown: []string{others[1].Name}},
 		others[0]); !slices.Contains(predicted.Assumed, "automatic moves are paused") {
 		s.Errorf("simulate = %+v, want it to mention the pause", predicted)
 	}
 	s.Must(holder.Start(s.Wait()))
-	s.Must(s.AwaitHolder(s.Wait(), "g0", holder))
-	s.Await("all groups have their previous holders", func(context.Context) error {
-		if diff := cmp.Diff(before, s.holdersBy(others[0])); diff != "" {
-			return fmt.Errorf("(-before +after)\n%s", diff)
-		}
-		return nil
-	})
+	s.awaitEligible("g0", holder)
+	if diff := cmp.Diff(before, s.holdersBy(others[0])); diff != "" {
+		s.Errorf("groups have moved during the pause (-before +after):\n%s", diff)
+	}
 	w.awaitServed("", w.addrs...)
 	result, err := api.Call(s.Wait(), holder.Client, api.PauseRequest{})
 	if err != nil || result.Paused != nil {

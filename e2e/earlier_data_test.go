@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -68,6 +69,11 @@ func upgradeFrom(t *testing.T, release string, fixture fs.FS) {
 	s.Must(err)
 	want, err := spec.Parse(release, printed)
 	s.Must(err)
+	for _, c := range want.Checks {
+		if c.HTTP != nil && c.HTTP.Status == 0 {
+			c.HTTP.Status = http.StatusOK // the default of those releases
+		}
+	}
 	hasSpecification := func(n *harness.Node) {
 		got, err := spec.Parse(n.Name, []byte(s.vipctl(n, "get", "--consistent="+fmt.Sprint(n != witness))))
 		s.Must(err)

@@ -271,6 +271,7 @@ func (u *upgrade) applyOnEachHost(old *harness.Node) {
 		to := fmt.Sprintf("preempt_delay: %ds", 11+i)
 		changed := strings.ReplaceAll(u.vipctl(n, "get"), from, to)
 		u.pipe(n, changed, "apply", "-f", "-")
+		changed = withoutFormerDefaults(changed)
 		u.want.Specification = u.vipctl(old, "get", "--consistent")
 		revision := regexp.MustCompile(`revision: \d+`)
 		diff := cmp.Diff(revision.ReplaceAllString(changed, ""), revision.ReplaceAllString(u.want.Specification, ""))
@@ -322,10 +323,15 @@ func (u *upgrade) record() {
 
 func (u *upgrade) contentsOn(n *harness.Node) (c contents) {
 	u.Helper()
-	c.Specification = u.vipctl(n, "get")
+	c.Specification = withoutFormerDefaults(u.vipctl(n, "get"))
 	u.Must(json.Unmarshal([]byte(u.vipctl(n, "status", "--wait", "-o", "json")), &c))
 	u.Must(json.Unmarshal([]byte(u.vipctl(n, "events", "-o", "json")), &c))
 	return c
+}
+
+// withoutFormerDefaults removes the values that a former release does not print, and that are no longer defaults.
+func withoutFormerDefaults(specification string) string {
+	return strings.ReplaceAll(specification, ", status: 200", "")
 }
 
 // checkContents checks that every node has what the former release had. The history may have grown.
