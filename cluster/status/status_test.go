@@ -463,8 +463,8 @@ func TestClientWithoutALinkDoesNotCount(t *testing.T) {
 	f.withServiceCheck()
 	f.report("b").Checks["site"] = check.Status{State: check.Failing, Holder: "a", AsClient: true}
 	f.report("b").Interfaces["eth0"] = "it has no carrier"
-	if state := Take(f.input()).Groups[0].State; !state.Up() {
-		t.Errorf("web is %s", state)
+	if status := Take(f.input()); !status.Groups[0].State.Up() || status.Conditions.Has(condition.ServiceUnreachable, "web") {
+		t.Errorf("web is %s, with the conditions %v", status.Groups[0].State, status.Conditions)
 	}
 }
 

@@ -47,6 +47,13 @@ func TestProbers(t *testing.T) {
 			"a", func(_ *state.State, r map[string]Report) { r["c"].MissingHellos["eth0"] = []string{"a", "b"} },
 			[]string{"b", "d"},
 		},
+		"one is cut off from the holder's reports": {
+			"a", func(_ *state.State, r map[string]Report) {
+				cutOff := r["b"]
+				cutOff.UDPUnreachable = []string{"a"}
+				r["b"] = cutOff
+			}, []string{"c", "d"},
+		},
 		"one is a witness": {
 			"a", func(v *state.State, _ map[string]Report) { v.Nodes["b"].Wanted = state.Witness }, []string{"c", "d"},
 		},

@@ -219,6 +219,27 @@ func TestActive(t *testing.T) {
 	expect("after a move", true, "db")
 }
 
+func TestRefusalEndsWithTheDampingTime(t *testing.T) {
+	s := newScene(t)
+	s.specify(clustertest.Group("web", "10.0.0.1/24"))
+	s.host.cannotAdd = "10.0.0.1/24"
+	s.move("web", "a")
+	for backoff := minBackoff; backoff < 2*state.DefaultDamping; backoff *= 2 {
+		s.step()
+		s.clock.advance(backoff)
+		s.grantAssigned()
+		s.server.Recheck()
+	}
+	s.step()
+	s.move("web", "b")
+	s.step()
+	clustertest.Diff(t, "refused after the move", 1, len(s.reconciler.Status().Refused))
+	s.clock.advance(state.DefaultDamping)
+	status := s.reconciler.Status()
+	clustertest.Diff(t, "refused after the damping time", 0, len(status.Refused))
+	clustertest.Diff(t, "groups that the node does not preempt yet", []string{"web"}, status.OnProbation)
+}
+
 func TestDeadLinkReleasesItsAddresses(t *testing.T) {
 	s := sceneServing(t, "10.0.0.1/24")
 	s.deadLinks = map[string]bool{"eth0": true}
