@@ -20,7 +20,7 @@ type logHistory struct {
 	lostVoterChange bool // a leader has been elected without that change
 }
 
-// diskHistory is what a host's disk has had and lost. The world's mu guards it.
+// diskHistory records the longest log that a host has stored, and whether it has lost any of it. The world's mu guards it.
 type diskHistory struct {
 	backup       Snapshot // an earlier state of the disk, for random schedules
 	longestLog   consensus.LogPosition

@@ -2,6 +2,7 @@ package history
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"vipd/cluster/control/health"
@@ -39,12 +40,19 @@ func (e *Explainer) Due(view *state.State) *state.Command {
 // explanation returns why other nodes have recently taken over groups from this one. It returns the zero Reason while the
 // node has no quorum, because the cause is not certain until then.
 func explanation(cluster health.Cluster, loss lease.QuorumLoss) state.Reason {
+	own := cluster.Own()
+	justFailed := slices.IndexFunc(own.Untested, func(group string) bool {
+		a := cluster.State.Assignments[group]
+		return a != nil && a.Reason.Cause == state.NodeFailed && a.Reason.Node == cluster.Self && own.GroupProblems[group] != ""
+	})
 	switch {
+	case justFailed >= 0: // The successor was quicker than this node's report.
+		return state.Reason{Cause: state.NodeUnhealthy, Node: cluster.Self, Detail: own.GroupProblems[own.Untested[justFailed]]}
 	case loss.Why.Cause != "" && loss.Until == 0:
 		return state.Reason{}
 	case loss.EndedWithin(cluster.Now, time.Minute):
 		return loss.Why
 	}
-	detail := cmp.Or(cluster.Own().LinkProblem(), "it gave the group up")
+	detail := cmp.Or(own.LinkProblem(), "it gave the group up")
 	return state.Reason{Cause: state.NodeUnhealthy, Node: cluster.Self, Detail: detail}
 }

@@ -201,7 +201,9 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 	if ended.wasMissed {
 		t.After = lease.QuorumLoss{} // Another node served the group during that loss.
 	}
-	active.From = cmp.Or(t.From, ended.after.holder)
+	if t.At != 0 || !ended.heldHere { // Otherwise the group came earlier, and that move has an event of its own.
+		active.From = cmp.Or(t.From, ended.after.holder)
+	}
 	if ended.after.holder == r.opts.Node {
 		t.Gap = 0 // Nobody handed the group over, so the outage began before this node waited for it.
 	}
