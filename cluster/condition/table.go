@@ -57,6 +57,7 @@ const (
 
 	CheckFailing   Code = "check_failing"
 	CheckBroken    Code = "check_broken"
+	CheckTestsVIP  Code = "check_tests_vip"
 	InterfaceDown  Code = "interface_down"
 	BondDegraded   Code = "bond_degraded"
 	CannotHold     Code = "cannot_hold"
@@ -386,6 +387,11 @@ var table = []Definition{
 		Remedy:  "Make the file readable by the user vipd, and put a number on its first line.",
 	},
 	{
+		Code: CheckTestsVIP, Severity: Warning,
+		Message: "A health check of {group} tests the holder from every host, so it cannot move the group",
+		Remedy:  "Add `about: service` to the check. To test each host itself, connect to 127.0.0.1, and name the site with `host`.",
+	},
+	{
 		Code: InterfaceDown, Severity: Warning,
 		Message: "An interface of {node} is unusable",
 		Remedy:  "Check `ip link` on {node}, the cable and the switch port.",
@@ -409,7 +415,8 @@ var table = []Definition{
 	{
 		Code: ServiceFailed, Severity: Warning,
 		Message: "A service check of {group} failed when {node} last held it, and is untested there since",
-		Remedy: "Repair the service or the firewall on {node}. `vipctl drill {group}` tests it again. " +
+		Remedy: "Repair the service or the firewall on {node}. `vipctl drill {group}` tests it again, and so does " +
+			"`vipctl move {group} {node}` while the group is down. " +
 			"Otherwise {node} is the last choice until the group's `damping` time has passed.",
 	},
 	{

@@ -72,6 +72,7 @@ func (c *Control) addHolder() {
 		Inherited:       c.core.Inherited,
 		GuardedByAll:    c.core.Progress.GuardedByAll,
 		LinkHealth:      o.Links.Health,
+		RunChecks:       c.Checks.Once,
 		RecordTakeovers: func(takeovers []serving.Takeover) { c.observer.Takeovers(takeovers) },
 		Triggers: []*loop.Topic{
 			c.core.Raft.Commits(), c.core.Lease.Changes(), c.core.GateChanged, c.core.Refreshed,

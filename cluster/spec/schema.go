@@ -60,7 +60,7 @@ var rules = Rules{
 	}},
 	"checks[].start_period": {Min: time.Duration(0), Max: time.Hour, Default: func(in Ancestors) any {
 		if Enclosing[state.Check](in).About == state.AboutService {
-			return 10 * time.Second
+			return state.DefaultStartPeriod
 		}
 		return time.Duration(0)
 	}},

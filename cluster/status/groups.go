@@ -66,6 +66,9 @@ func (c *cluster) judge(spec *state.Group) *group {
 		if router := c.report(c.Local.Name).Routers[spec.Name]; router.WithoutLease && router.IsMaster() {
 			g.holder = c.Local.Name
 			g.state = api.GroupUnverified
+			if report := c.report(g.holder); report.FailingCheck(c.State, spec) != "" {
+				c.judgeService(g)
+			}
 		}
 		return g
 	}
@@ -203,6 +206,11 @@ func (c *cluster) judgeService(g *group) {
 	report := c.report(g.holder)
 	if len(c.State.ServiceChecks(g.spec)) > 0 {
 		g.service = health.ServiceVerdictOf(c.State, g.spec, g.holder, c.currentReports())
+	}
+	for _, use := range g.spec.Checks {
+		if ip := report.Checks[use.Name].Reaches; c.State.GroupOf(ip) == g.spec && !c.State.TestsService(use.Name) {
+			g.add(condition.CheckTestsVIP, fmt.Sprintf("the host name in %s leads to %s", use.Name, ip), time.Time{})
+		}
 	}
 	service := g.service
 	switch failing := cmp.Or(report.FailingCheck(c.State, g.spec), report.MissingRole(c.State, g.spec)); {

@@ -13,12 +13,13 @@ import (
 )
 
 // IneffectiveChecks returns a warning for each weighted check whose failure on the preferred node would leave its group
-// there, and for each that needs the group's own address. It needs no cluster: it asks placement what would happen on the nodes that each group names.
+// there, and for each that needs the group's own address. It needs no cluster: it asks placement what would happen on the
+// nodes that each group names.
 func IneffectiveChecks(groups []state.Group, checks []state.Check) (warnings []string) {
 	for _, g := range groups {
 		for _, use := range g.Checks {
 			i := slices.IndexFunc(checks, func(c state.Check) bool { return c.Name == use.Name })
-			if i >= 0 && checks[i].About != state.AboutService && checks[i].Targets(&g) {
+			if i >= 0 && checks[i].About != state.AboutService && checks[i].NeedsAddressOf(&g) {
 				warnings = append(warnings, fmt.Sprintf("check %s connects to an address of %s, so it tests the holder from every "+
 					"host and can never move the group; use 127.0.0.1, or `about: service`", use.Name, g.Name))
 				continue

@@ -25,7 +25,8 @@ const (
 
 // Peers are the other hosts that run a check.
 type Peers interface {
-	// States returns the last state of a check on each of them. It is empty for a host whose reports do not arrive.
+	// States returns the last state of a check on each of them. It is empty for a host whose reports do not arrive, and for a
+	// holder that does not know the scope of its failure yet, because that would yield to a host that does.
 	States(check string) map[string]State
 	// Retest calls [Monitor.Retest] on one of them.
 	Retest(ctx context.Context, node string, c state.Check) (passes bool, err error)
@@ -71,6 +72,9 @@ func scopeOf(ctx context.Context, peers Peers, c state.Check, took time.Duration
 		if passes {
 			return Own
 		}
+	}
+	if last == Shared {
+		return Shared // A peer that has fallen silent has not become any better.
 	}
 	return scope
 }

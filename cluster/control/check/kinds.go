@@ -11,14 +11,14 @@ type runFunc func(context.Context) outcome
 
 // runFuncOf returns the implementation of a check. Each kind of check is a field of state.Check, and package spec
 // guarantees that exactly one is set.
-func (m *Monitor) runFuncOf(c state.Check) runFunc {
+func (m *Monitor) runFuncOf(c state.Check, connect ConnectFunc) runFunc {
 	switch {
 	case c.Script != nil:
 		return scriptRunner(m.opts.Scripts, *c.Script)
 	case c.TCP != "":
-		return tcpRunner(m.opts.Connect, c.TCP)
+		return tcpRunner(connect, c.TCP)
 	case c.HTTP != nil:
-		return httpRunner(m.opts.Connect, *c.HTTP)
+		return httpRunner(connect, *c.HTTP)
 	case c.DNS != nil:
 		return dnsRunner(*c.DNS)
 	case c.Process != nil:

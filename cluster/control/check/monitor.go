@@ -81,6 +81,7 @@ type task struct {
 	job
 	run    runFunc
 	turn   chan struct{} // is full during a run, because runs must not overlap
+	dialed lastDialed
 	result *debouncer
 	cancel context.CancelFunc
 }
@@ -193,7 +194,7 @@ func (m *Monitor) start(ctx context.Context, name string, j job, now time.Time) 
 	if !t.result.AsClient {
 		t.result.startBy = now.Add(c.StartPeriod)
 	}
-	run := m.runFuncOf(c)
+	run := m.runFuncOf(c, t.dialed.follow(m.opts.Connect))
 	t.run = func(ctx context.Context) outcome {
 		timer := prometheus.NewTimer(prometheus.ObserverFunc(m.duration.WithLabelValues(name).Set))
 		defer timer.ObserveDuration()
@@ -205,6 +206,9 @@ func (m *Monitor) start(ctx context.Context, name string, j job, now time.Time) 
 
 // record applies the outcome of a run, unless the task was canceled in the meantime.
 func (m *Monitor) record(ctx context.Context, name string, t *task, o outcome) {
+	if _, isLiteral := t.check.Target(); !isLiteral && m.opts.Replica.View().GroupOf(t.dialed.get()) != nil {
+		o.Reaches = t.dialed.get()
+	}
 	// Only the caller's goroutine changes the result, so it may be read without the lock.
 	if t.result.wouldFail(o) && m.opts.Replica.View().IsEverCompared(name) {
 		o.Scope = scopeOf(ctx, m.opts.Peers, t.check, time.Since(o.Began), t.result.Scope)
@@ -228,7 +232,7 @@ func (m *Monitor) Once(ctx context.Context, checks []state.Check) map[string]Sta
 	ctx, cancel := context.WithTimeout(ctx, onceTimeout)
 	defer cancel()
 	statuses := map[string]Status{}
-	for c, o := range loop.Parallel(checks, func(c state.Check) outcome { return m.runFuncOf(c)(ctx) }) {
+	for c, o := range loop.Parallel(checks, func(c state.Check) outcome { return m.runFuncOf(c, m.opts.Connect)(ctx) }) {
 		if ctx.Err() == nil {
 			result := newDebouncer(c, time.Now())
 			result.add(time.Now(), o)

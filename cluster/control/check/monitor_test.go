@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -155,4 +156,26 @@ func TestChecksRunOnlyOnCandidates(t *testing.T) {
 	}
 	clustertest.Diff(t, "a", map[string]bool{"nginx": true, "db": true}, names("a"))
 	clustertest.Diff(t, "b", map[string]bool{"db": true}, names("b"))
+}
+
+// A name that leads to a virtual IP makes every host test the holder, whether the connection succeeds or not.
+func TestHostNameLeadsToAVirtualIP(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	view := state.New()
+	view.Groups = map[string]*state.Group{"web": new(clustertest.Group("web", "127.0.0.1/8"))}
+	m := hostMonitor(view, fakeHost{}, fakeLinks{})
+	t.Cleanup(m.runs.Wait)
+	changed := notifications(m)
+	_, port, _ := net.SplitHostPort(listener.Addr().String())
+	c := state.Check{TCP: "localhost:" + port, Interval: 20 * time.Millisecond, Timeout: time.Minute, Rise: 1, Fall: 1}
+	m.set(t.Context(), map[string]job{"site": {check: c}})
+	for _, want := range []State{OK, Failing} {
+		await(t, changed, "the check is "+string(want), func() bool { return m.Status()["site"].State == want })
+		clustertest.Diff(t, "the address", "127.0.0.1", m.Status()["site"].Reaches.String())
+		listener.Close()
+	}
 }

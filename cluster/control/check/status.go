@@ -1,6 +1,7 @@
 package check
 
 import (
+	"net/netip"
 	"time"
 
 	"vipd/cluster/core/state"
@@ -19,6 +20,8 @@ type Status struct {
 	IsBroken bool `json:"broken,omitempty"`
 	// Scope says whether a check that is Failing passes on another host.
 	Scope Scope `json:"scope,omitempty"`
+	// Reaches is the virtual IP to which the host name in the check leads, if any.
+	Reaches netip.Addr `json:"reaches,omitzero"`
 	// FailingFor is the time since the start of the last successful run, and 0 unless the check is Failing or Starting.
 	// Unlike Since, it does not depend on synchronized clocks.
 	FailingFor time.Duration `json:"failing_for,omitempty"`
@@ -54,8 +57,9 @@ type outcome struct {
 	Text  string
 	// NoResponse marks a failure that cannot be the reply of a healthy service.
 	NoResponse bool
-	IsBroken   bool  // see Status
-	Scope      Scope // set only if the debouncer wouldFail
+	IsBroken   bool       // see Status
+	Scope      Scope      // set only if the debouncer wouldFail
+	Reaches    netip.Addr // see Status
 	// Began is when the run began.
 	Began time.Time
 }
@@ -99,6 +103,7 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 	d.Value = o.Value
 	d.Text = o.Text
 	d.IsBroken = o.IsBroken
+	d.Reaches = o.Reaches
 
 	observed, threshold := Failing, d.fall
 	switch {

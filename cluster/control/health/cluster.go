@@ -130,12 +130,15 @@ func (c Cluster) CheckStates(name string) map[string]check.State {
 	own := c.Own()
 	states := map[string]check.State{}
 	for peer, node := range c.State.Nodes {
+		report := c.Report(peer)
+		status := report.Checks[name]
+		isUndecided := status.State == check.Failing && status.Scope == check.Unknown && len(report.Holds) > 0
 		switch {
 		case peer == c.Self || !c.State.UsedOn(peer, name) || (!node.Live() && !own.NoLease):
-		case !c.IsCurrent(peer) || slices.Contains(own.UDPUnreachable, peer):
+		case !c.IsCurrent(peer) || slices.Contains(own.UDPUnreachable, peer) || isUndecided:
 			states[peer] = ""
 		default:
-			states[peer] = cmp.Or(c.Report(peer).Checks[name].State, check.Waiting)
+			states[peer] = cmp.Or(status.State, check.Waiting)
 		}
 	}
 	return states

@@ -139,7 +139,7 @@ func (r Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
 			h.Refused[g.Name] = "it is isolated from the other nodes on its interface " + name
 		}
 		if slices.Contains(r.LosesFrames, name) {
-			h.Damped[g.Name] = "frames get lost on its interface " + name
+			h.Damped[g.Name] = "frames get lost on " + name + " between it and the other hosts"
 		}
 		if since, found := r.NoTraffic[name]; found {
 			h.Damped[g.Name] = fmt.Sprintf("its interface %s has had its carrier for %d s, and has received nothing yet",
@@ -159,7 +159,7 @@ func (r Report) scoreChecks(view *state.State, g *state.Group, h placement.NodeH
 			if status.State == check.Failing && r.Holds[g.Name] != 0 && !status.AsClient {
 				h.Refused[g.Name] = describeFailure(u.Name, status)
 			}
-		case status.State == check.Failing && view.IsCompared(g, u):
+		case status.State == check.Failing && (view.IsCompared(g, u) || !u.Reverse && view.GroupOf(status.Reaches) == g):
 			r.scoreCompared(c, u, g.Name, h)
 		case status.State != check.OK && status.State != check.Failing:
 			h.Unknown[g.Name] = fmt.Sprintf("it has not run check %s yet", u.Name)

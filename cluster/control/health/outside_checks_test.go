@@ -1,6 +1,7 @@
 package health
 
 import (
+	"net/netip"
 	"testing"
 
 	"vipd/cluster/control/check"
@@ -84,4 +85,18 @@ func TestCheckOutputDoesNotChangeHealth(t *testing.T) {
 	first := report(check.OK, "took 3 ms")
 	clustertest.Diff(t, "HealthVersion after new output", first, report(check.OK, "took 4 ms"))
 	clustertest.Diff(t, "HealthVersion after a failure", first+1, report(check.Failing, "took 4 ms"))
+}
+
+// Such a check passes only while some node serves the group.
+func TestCheckThatReachesItsOwnGroupLocksNothingOut(t *testing.T) {
+	web := clustertest.Uses("web", "10.0.0.1/24", state.CheckUse{Name: "x"})
+	web.OnSharedFailure = state.SharedFailureRelease
+	specification := clustertest.Specification([]state.Check{clustertest.CheckNamed("x")}, web)
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), specification)
+	for reaches, isEligible := range map[netip.Addr]bool{{}: false, webAddress: true} {
+		report := Report{
+			Interfaces: map[string]string{"eth0": ""}, Checks: map[string]check.Status{"x": {State: check.Failing, Reaches: reaches}},
+		}
+		clustertest.Diff(t, "eligible", isEligible, report.Health(view).Ineligible["web"] == "")
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"vipd/bond"
+	"vipd/cluster/control/check"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/vrrprouter"
 	"vipd/cluster/core/lease"
@@ -102,6 +103,8 @@ type Options struct {
 	GuardedByAll func(view *state.State, specIndex uint64) bool
 	// LinkHealth returns the state of an interface and of the ports below it.
 	LinkHealth func(name string) bond.Health
+	// RunChecks is [check.Monitor.Once].
+	RunChecks func(context.Context, []state.Check) map[string]check.Status
 	// RecordTakeovers adds takeovers to the cluster's history. It must not block.
 	RecordTakeovers func([]Takeover)
 	// Triggers are notified when the state, or something that one of the above returns, has changed.

@@ -76,6 +76,9 @@ func (c *Check) withoutScoring() Check {
 	return test
 }
 
+// DefaultStartPeriod is the default of [Check.StartPeriod].
+const DefaultStartPeriod = 10 * time.Second
+
 // About says what the failure of a check indicates.
 type About string
 

@@ -1,8 +1,12 @@
 package state
 
 import (
+	"cmp"
+	"net"
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 )
 
 // What the result of a check means depends on the groups that use it.
@@ -31,12 +35,61 @@ func (s *State) IsCompared(g *Group, use CheckUse) bool {
 	switch {
 	case c == nil || use.Reverse || c.About == AboutService:
 		return false
-	case c.About == AboutOutside || c.Targets(g):
+	case c.About == AboutOutside || c.NeedsAddressOf(g):
 		return true // A check that needs the group's address would otherwise never pass again.
 	}
 	testsService := c.HTTP != nil || c.TCP != "" || c.DNS != nil || c.Process != nil
 	return testsService && c.About != AboutRole && g.survivesSharedFailure()
 }
+
+// NeedsAddressOf reports whether a check evidently connects to an address of a group. For a script, that takes a URL among its
+// arguments, because a bare address may just as well be compared with something.
+func (c *Check) NeedsAddressOf(g *Group) bool {
+	if c.Script == nil || c.About == AboutRole {
+		return c.Targets(g)
+	}
+	words := strings.FieldsFunc(strings.Join(c.Script.Args, " "), func(r rune) bool { return strings.ContainsRune(" \t\n'\"", r) })
+	return slices.ContainsFunc(words, func(word string) bool { return (&Check{HTTP: &HTTPCheck{URL: word}}).Targets(g) })
+}
+
+// OnThisHost returns a variant of a service check that tests the host on which it runs, although that host lacks the addresses of
+// a group. It returns false if there is none. The variant also fails if the service listens only on those addresses.
+func (c Check) OnThisHost(g *Group) (Check, bool) {
+	target, _ := c.Target()
+	if c.Process != nil || target.IsLoopback() {
+		return c, true
+	}
+	if !c.Targets(g) {
+		return c, false
+	}
+	loopback := "127.0.0.1"
+	if target.Is6() {
+		loopback = "::1"
+	}
+	toLoopback := func(hostPort string) string {
+		_, port, _ := net.SplitHostPort(hostPort)
+		return strings.TrimSuffix(net.JoinHostPort(loopback, port), ":")
+	}
+	switch {
+	case c.TCP != "":
+		c.TCP = toLoopback(c.TCP)
+	case c.DNS != nil:
+		c.DNS = new(*c.DNS)
+		c.DNS.Server = toLoopback(c.DNS.HostPort())
+	case c.HTTP != nil:
+		c.HTTP = new(*c.HTTP)
+		u, _ := url.Parse(c.HTTP.URL) // Target has parsed it.
+		c.HTTP.Host = cmp.Or(c.HTTP.Host, u.Host)
+		u.Host = toLoopback(u.Host)
+		c.HTTP.URL = u.String()
+	default:
+		return c, false
+	}
+	return c, true
+}
+
+// StartsService reports whether a group has a script that may start its service when the group arrives.
+func (g *Group) StartsService() bool { return g.Prepare != nil || g.Notify != nil || g.Attach != nil }
 
 // IsEverCompared reports whether IsCompared is true for some use of a check.
 func (s *State) IsEverCompared(check string) bool { return s.anyUse(check, s.IsCompared) }

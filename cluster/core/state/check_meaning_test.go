@@ -30,6 +30,12 @@ func TestWhichFailuresAreCompared(t *testing.T) {
 		{"http", plainCheck, plainGroup, true},
 		{"a role", func(c *Check) { c.About = AboutRole }, plainGroup, false},
 		{"a script", func(c *Check) { c.HTTP, c.Script = nil, &ScriptCheck{Path: "/check"} }, plainGroup, false},
+		{"a script that requests the own address", func(c *Check) {
+			c.HTTP, c.Script = nil, &ScriptCheck{Path: "/bin/sh", Args: []string{"-c", "curl -f 'http://10.0.0.1/'"}}
+		}, plainGroup, true},
+		{"a script that only names it", func(c *Check) {
+			c.HTTP, c.Script = nil, &ScriptCheck{Path: "/is-primary", Args: []string{"10.0.0.1"}}
+		}, plainGroup, false},
 		{"a file", func(c *Check) { c.HTTP, c.File = nil, "/run/maintenance" }, plainGroup, false},
 		{"reversed", plainCheck, func(g *Group) { g.Checks[0].Reverse = true }, false},
 		{"routed", plainCheck, func(g *Group) { g.Routed = true }, false},
@@ -65,6 +71,24 @@ func TestRedirectsAreAcceptedUnlessACheckTellsRolesApart(t *testing.T) {
 		s, _ := stateWith(webCheck(tt.check), func(g *Group) { g.Checks[0].Reverse = tt.isReverse })
 		if got := s.CheckToRun("site").HTTP.Status; got != tt.want {
 			t.Errorf("%s: the check expects the status %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestServiceCheckOnAHostWithoutTheAddress(t *testing.T) {
+	g := group("web", "10.0.0.1/24", "2001:db8::1/64")
+	web := func(url, host string) *Check { return &Check{HTTP: &HTTPCheck{URL: url, Host: host}} }
+	for _, tt := range []struct{ check, want *Check }{
+		{web("http://10.0.0.1/health", ""), web("http://127.0.0.1/health", "10.0.0.1")},
+		{web("https://[2001:db8::1]/", "example.org"), web("https://[::1]/", "example.org")},
+		{web("http://127.0.0.1:8080/", ""), web("http://127.0.0.1:8080/", "")},
+		{&Check{TCP: "[2001:db8::1]:25"}, &Check{TCP: "[::1]:25"}},
+		{&Check{DNS: &DNSCheck{Server: "10.0.0.1"}}, &Check{DNS: &DNSCheck{Server: "127.0.0.1:53"}}},
+		{web("http://example.org/", ""), nil}, // The name may lead to the holder.
+		{&Check{Script: &ScriptCheck{Path: "/check"}}, nil},
+	} {
+		if got, exists := tt.check.OnThisHost(&g); exists != (tt.want != nil) || (exists && !got.Same(tt.want)) {
+			t.Errorf("%+v becomes %+v (%t), want %+v", tt.check, got, exists, tt.want)
 		}
 	}
 }

@@ -216,7 +216,7 @@ func TestDrillResultOmitsTheMoveBack(t *testing.T) {
 				g.Prepare = &state.Hook{Path: "/start", Timeout: time.Minute}
 				w.apply(preferred, g)
 				w.awaitHolder("g1", preferred, settleTimeout)
-				awaitHealthy(preferred)
+				awaitHealthy(w.Host(operator))
 
 				var result api.DrillResult
 				var err error

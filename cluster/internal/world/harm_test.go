@@ -1,14 +1,19 @@
 package world
 
 import (
+	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
 	"vipd/cluster/status/overview"
 	"vipd/e2e/need"
 )
@@ -258,4 +263,77 @@ func TestDeadPortBehindACutPath(t *testing.T) {
 		w.CutCable(a, serviceNetwork)
 		w.awaitHolder("g1", b, portFailoverTime)
 	})
+}
+
+// No script starts the service, so a drill has no reason to sit out the start period.
+func TestDrillEndsAtADeadService(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		w.judgeOnlySafety()
+		a := w.Host("a")
+		awaitHealthy(a)
+		w.Host("b").SetService(false)
+		began := time.Now()
+		result, err := drillAt(a)
+		if took := time.Since(began); err != nil || result.Passed || !a.Holds("g1") || took > 6*time.Second {
+			w.Fail("the drill took %v: %+v, %v", took, result, err)
+		}
+	})
+}
+
+func TestHistoryBlamesAFailedScriptOnTheScript(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		w.judgeOnlySafety()
+		a, b := w.Host("a"), w.Host("b")
+		var isBroken atomic.Bool
+		w.Install("/prepare", func(ctx context.Context, h *Host) error {
+			if h == a && isBroken.Load() && loop.Sleep(ctx, time.Second) {
+				return errors.New("no database")
+			}
+			return nil
+		})
+		g := groupsOf(w.setup)[0]
+		g.Priorities, g.Preempt = map[string]int{"a": formedPriority + 10}, true
+		g.Prepare = &state.Hook{Path: "/prepare", Timeout: time.Minute}
+		w.apply(a, g)
+		w.awaitHolder("g1", a, settleTimeout)
+		w.failFor(2*time.Second, kill, a)
+		isBroken.Store(true)
+		since := time.Now()
+		w.Sleep(15 * time.Second)
+		if move := lastMove(b, since); move.Node != "b" || !strings.Contains(move.Why.String(), "no database") {
+			w.Fail("the last move is %+v", move)
+		}
+	})
+}
+
+// b's service recovers just before the group returns to a.
+func TestHistoryEndsWithTheHolder(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [http]")), func(w *World) {
+		w.judgeOnlySafety()
+		a, b := w.Host("a"), w.Host("b")
+		for range 8 {
+			since := time.Now()
+			failService(a, b)
+			w.Sleep(3 * time.Second)
+			w.failFor(3*time.Second+rand.N(time.Second), stop, a)
+			w.Sleep(25 * time.Second)
+			b.SetService(true)
+			w.Sleep(rand.N(time.Second))
+			a.SetService(true)
+			w.Sleep(25 * time.Second)
+			if move := lastMove(a, since); move.Node != w.Holder("g1").Name {
+				w.Fail("the last move is %+v", move)
+			}
+		}
+	})
+}
+
+// lastMove returns the newest change of a holder since a time.
+func lastMove(at *Host, since time.Time) (move state.Event) {
+	for _, e := range eventsAt(at, since) {
+		if e.Kind == state.EventHolder {
+			move = *e
+		}
+	}
+	return move
 }

@@ -119,3 +119,61 @@ func TestApplyTriesANewCheck(t *testing.T) {
 		mustCall(a, request("site"))
 	})
 }
+
+// The standby's absence and its return are no evidence that it would serve better.
+func TestSharedFailureOutlastsTheStandbysFaults(t *testing.T) {
+	for name, setup := range map[string]Setup{
+		"witness": withWitness(serviceNetwork, web("checks: [http]")),
+		"pair":    {Hosts: 2, Network: serviceNetwork, Spec: specOf(web("checks: [http]", fallsBack))},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, setup, func(w *World) {
+				w.judgeOnlySafety()
+				a, b := w.Host("a"), w.Host("b")
+				w.failFor(500*time.Millisecond, stop, b) // Its checks then run at other times than those of a.
+				w.Rejoined()
+				failService(a, b)
+				for range 24 {
+					w.stays("g1", a, 3*time.Second+rand.N(time.Second))
+					repair := w.PullCable(b, serviceNetwork)
+					w.stays("g1", a, 3*time.Second+rand.N(time.Second))
+					repair()
+				}
+			})
+		})
+	}
+}
+
+// The holder's check begins to fail while it cannot ask its peer, which then returns with the same fault.
+func TestStandbyReturnsWithTheHoldersFault(t *testing.T) {
+	const slowCheck = "checks: [{name: slow, http: http://127.0.0.1/, interval: 3s}]\n"
+	Play(t, Setup{Hosts: 2, Network: serviceNetwork, Spec: "groups:\n" + web("checks: [slow]", fallsBack) + slowCheck}, func(w *World) {
+		w.judgeOnlySafety()
+		a, b := w.Host("a"), w.Host("b")
+		w.failFor(1500*time.Millisecond, stop, b)
+		w.Rejoined()
+		for range 12 {
+			reconnect := w.PullCable(b, serviceNetwork)
+			w.Sleep(3 * time.Second)
+			repair := failService(a, b)
+			w.stays("g1", a, 3*time.Second+rand.N(3*time.Second))
+			reconnect()
+			w.stays("g1", a, 6*time.Second)
+			repair()
+			w.stays("g1", a, 4*time.Second)
+		}
+	})
+}
+
+// The retests of a service that fails everywhere become rare, but a repair is noticed at once.
+func TestRepairedStandbyEndsALongOutage(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		w.judgeOnlySafety()
+		failService(w.hosts...)
+		w.Sleep(100 * time.Second)
+		standby := w.Hosts(w.Holder("g1"), w.Host("c"))[0]
+		standby.SetService(true)
+		w.awaitHolder("g1", standby, 3*time.Second)
+		w.stays("g1", standby, 10*time.Second)
+	})
+}
