@@ -158,6 +158,7 @@ func (c *Control) addHealth() {
 		Node:           self.Node,
 		Log:            o.Log,
 		Replica:        c.core.Raft,
+		Clock:          o.Clock,
 		Scripts:        c.core.Scripts,
 		Host:           c.core.Host,
 		Bonds:          o.Links,

@@ -111,11 +111,15 @@ func (c *cluster) reportedHolder(g *group) string {
 		mayHaveLease := c.nodes[node] != api.NoLease || c.servesDuringDrill(node)
 		return hasGroup && c.isReporting(node) && mayHaveLease
 	}
-	if has(g.assignment.Holder) {
-		return g.assignment.Holder
-	}
-	if i := slices.IndexFunc(c.nodeNames, has); i >= 0 {
-		return c.nodeNames[i]
+	// After the fallback, the assigned node may run a router that is only the backup of another member's.
+	serves := func(node string) bool { return has(node) && c.report(node).Holds[name] != 0 }
+	for _, matches := range []func(string) bool{serves, has} {
+		if matches(g.assignment.Holder) {
+			return g.assignment.Holder
+		}
+		if i := slices.IndexFunc(c.nodeNames, matches); i >= 0 {
+			return c.nodeNames[i]
+		}
 	}
 	return ""
 }

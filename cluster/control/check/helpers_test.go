@@ -28,6 +28,7 @@ func (f fakeLinks) Status(string) (bond.Status, error) { return f.status, nil }
 // hostMonitor returns a monitor of node a that may run no scripts.
 func hostMonitor(view *state.State, host fakeHost, bonds fakeLinks) *Monitor {
 	return NewMonitor(Options{
+		Clock:          platform.HostClock(),
 		Connect:        connect,
 		HoldersChanged: new(loop.Topic),
 		Node:           "a",
@@ -61,5 +62,5 @@ func notifications(m *Monitor) <-chan struct{} {
 var connect = platform.HostKernel(clustertest.Quiet()).Connect
 
 func taskOf(c state.Check, run runFunc) *task {
-	return &task{job: job{check: c}, run: run, turn: make(chan struct{}, 1)}
+	return &task{job: job{check: c}, clock: platform.HostClock(), run: run, turn: make(chan struct{}, 1)}
 }

@@ -18,6 +18,7 @@ import (
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/platform"
 	"vipd/cluster/script"
 	"vipd/vip"
 )
@@ -26,6 +27,7 @@ import (
 type Options struct {
 	Node    string // the name of this node
 	Log     *slog.Logger
+	Clock   platform.Clock
 	Replica consensus.Replica // has the specification
 	Scripts script.Executor
 	Host    Host
@@ -80,6 +82,7 @@ func (j job) continues(next job) bool {
 type task struct {
 	job
 	run    runFunc
+	clock  platform.Clock
 	turn   chan struct{} // is full during a run, because runs must not overlap
 	dialed lastDialed
 	result *debouncer
@@ -188,7 +191,7 @@ func (m *Monitor) set(ctx context.Context, wanted map[string]job) {
 func (m *Monitor) start(ctx context.Context, name string, j job, now time.Time) *task {
 	c := j.check
 	ctx, cancel := context.WithCancel(ctx)
-	t := &task{job: j, turn: make(chan struct{}, 1), result: newDebouncer(c, now), cancel: cancel}
+	t := &task{job: j, clock: m.opts.Clock, turn: make(chan struct{}, 1), result: newDebouncer(c, now), cancel: cancel}
 	t.result.Holder = j.holder
 	t.result.AsClient = j.holder != "" && j.holder != m.opts.Node
 	if !t.result.AsClient {

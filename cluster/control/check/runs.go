@@ -8,6 +8,9 @@ import (
 	"vipd/cluster/loop"
 )
 
+// maxLateness is how long after its timeout a running process notices that.
+const maxLateness = 500 * time.Millisecond
+
 // repeat starts a run at due and then once per interval, and passes each outcome to record. It returns when ctx has ended and
 // the last run has returned.
 func (t *task) repeat(ctx context.Context, due time.Time, record func(outcome)) {
@@ -37,7 +40,7 @@ func (t *task) runOnce(ctx context.Context, record func(outcome)) {
 	case <-ctx.Done():
 		return
 	}
-	began := time.Now()
+	began, suspended := time.Now(), t.clock.Suspended()
 	timeout := t.check.Timeout
 	runCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -52,6 +55,9 @@ func (t *task) runOnce(ctx context.Context, record func(outcome)) {
 	case <-runCtx.Done():
 	}
 	if runCtx.Err() != nil {
+		if t.clock.Suspended() != suspended || time.Since(began) > timeout+maxLateness {
+			return // This process has stood still, so the timeout says nothing about the service.
+		}
 		o = outcome{Text: "timed out after " + timeout.String(), NoResponse: true}
 	}
 	o.Began = began

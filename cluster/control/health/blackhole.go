@@ -40,8 +40,13 @@ type blackholeState struct {
 func (b blackholes) update(view *state.State, self string, reports map[string]Report, now promise.Instant) map[string]Blackhole {
 	verdicts := ProbeVerdicts(view, reports)
 	maps.DeleteFunc(verdicts, func(_ string, verdict *ProbeVerdict) bool { return verdict.Holder != self })
+	// A retest has to be passed, so even a verdict that a lossy link makes doubtful counts then.
+	fails := func(group string) bool {
+		isRetest := b[group] != nil && b[group].hasEnded
+		return verdicts[group].IsBlackholed() || (isRetest && verdicts[group].AllFailed())
+	}
 	for group, verdict := range verdicts {
-		if verdict.IsBlackholed() {
+		if fails(group) {
 			b.detect(group, view.Assignments[group].Generation, verdict, now)
 		}
 	}

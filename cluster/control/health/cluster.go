@@ -144,12 +144,14 @@ func (c Cluster) CheckStates(name string) map[string]check.State {
 	return states
 }
 
-// Returned returns the members that report without a lease although the log does not have them as running. A host that has
-// booted can do no more than that until it reaches a leader.
+// Returned returns the members that report although the log does not have their process as running. After a boot or a
+// restart-hold, a node can do no more than that until it reaches a leader.
 func (c Cluster) Returned() (members []string) {
 	for name, node := range c.State.Nodes {
 		report := c.Report(name)
-		if name != c.Self && !node.Live() && !node.Leaving && c.IsCurrent(name) && report.NoLease && !report.Stopping {
+		hasBooted := !node.Live() && report.NoLease
+		hasRestarted := node.ExtendedLease != 0 && node.Incarnation != report.Incarnation
+		if name != c.Self && (hasBooted || hasRestarted) && !node.Leaving && c.IsCurrent(name) && !report.Stopping {
 			members = append(members, name)
 		}
 	}
@@ -204,8 +206,9 @@ func (c Cluster) AddReturned(udp Connectivity) {
 		returned = append(returned, c.Report(voter).Returned...)
 	}
 	for _, member := range slices.Compact(slices.Sorted(slices.Values(returned))) {
+		node := c.State.Nodes[member]
 		for voter := range udp {
-			if !c.State.Nodes[member].Live() && voter != member && !slices.Contains(c.Report(voter).Returned, member) {
+			if (!node.Live() || node.ExtendedLease != 0) && voter != member && !slices.Contains(c.Report(voter).Returned, member) {
 				udp[voter] = append(udp[voter], member)
 			}
 		}

@@ -63,6 +63,12 @@ func (p *port) recordArrivals(senders []string) {
 	p.arrivals = append(p.arrivals[max(len(p.arrivals)+1-lossWindows*lossWindow, 0):], senders)
 }
 
+// hearsSomePeer reports whether any hello has arrived within helloTimeout.
+func (p *port) hearsSomePeer() bool {
+	const steps = int(helloTimeout / helloInterval)
+	return len(countBySender(p.arrivals[max(len(p.arrivals)-steps, 0):])) > 0
+}
+
 // lossy returns those of the peers whose hellos have been lost recently, and whether any of them have arrived.
 func (p *port) lossy(peers []string) map[string]bool {
 	window := p.arrivals[max(len(p.arrivals)-lossWindow, 0):]

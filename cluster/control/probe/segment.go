@@ -251,8 +251,8 @@ func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port)
 	p.updateMissing(now, slices.Sorted(maps.Keys(segment)))
 	segment[s.opts.Node] = p.missing
 
-	// The last peer may disappear while the port is isolated. That does not repair the port.
-	stillIsolated := len(segment) == 1 && p.isolated
+	// The last peer may disappear while the port is isolated, or a new one may not be overdue yet. Neither repairs the port.
+	stillIsolated := p.isolated && (len(segment) == 1 || (len(p.missing) == 0 && !p.hearsSomePeer()))
 	inMainPart := segment.InMainPart(s.opts.Node)
 	isDecided := inMainPart || segment.IsIsolated(s.opts.Node)
 	if stillIsolated || !isDecided {

@@ -16,19 +16,39 @@ import (
 //
 // Only a change from failing to passing counts, because a test without the address cannot see every fault.
 func (r *Reconciler) WatchRepairs(ctx context.Context) error {
-	wasFailing := map[string]bool{}
+	// repairedAt has the groups that have failed here, with the time since which they pass, or zero.
+	repairedAt := map[string]time.Time{}
 	loop.Run(ctx, loop.Subscribe(r.ActiveChanged()), func() time.Duration {
+		view := r.opts.Health.Cluster().State
 		isFailing := r.failuresHere(ctx)
+		maps.DeleteFunc(repairedAt, func(group string, _ time.Time) bool {
+			_, isStranded := isFailing[group]
+			return !isStranded || view.Groups[group] == nil
+		})
 		for group, fails := range isFailing {
-			if !fails && wasFailing[group] {
+			switch since, hasFailed := repairedAt[group]; {
+			case fails:
+				repairedAt[group] = time.Time{}
+			case !hasFailed:
+			case since.IsZero():
+				repairedAt[group] = time.Now()
+			case time.Since(since) > riseTime(view, view.Groups[group]): // The holder would have noticed a repair of all hosts.
+				delete(repairedAt, group)
 				r.services.repair(group)
 				r.opts.StatusChanged.Notify()
 			}
 		}
-		wasFailing = isFailing
 		return loop.UntilTick()
 	})
 	return nil
+}
+
+// riseTime returns how long a group's service checks take to notice a repair, and half a tick for the report.
+func riseTime(view *state.State, g *state.Group) (longest time.Duration) {
+	for _, c := range serviceChecks(view, g) {
+		longest = max(longest, time.Duration(c.Rise)*c.Interval)
+	}
+	return longest + loop.Tick/2
 }
 
 // failuresHere reports, for each stranded group, whether a service check fails on this host without the group's addresses.

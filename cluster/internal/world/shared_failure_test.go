@@ -165,7 +165,7 @@ func TestStandbyReturnsWithTheHoldersFault(t *testing.T) {
 	})
 }
 
-// The retests of a service that fails everywhere become rare, but a repair is noticed at once.
+// The retests of a service that fails everywhere become rare, but a repair is noticed within seconds.
 func TestRepairedStandbyEndsALongOutage(t *testing.T) {
 	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
 		w.judgeOnlySafety()
@@ -173,7 +173,7 @@ func TestRepairedStandbyEndsALongOutage(t *testing.T) {
 		w.Sleep(100 * time.Second)
 		standby := w.Hosts(w.Holder("g1"), w.Host("c"))[0]
 		standby.SetService(true)
-		w.awaitHolder("g1", standby, 3*time.Second)
+		w.awaitHolder("g1", standby, 4*time.Second)
 		w.stays("g1", standby, 10*time.Second)
 	})
 }
