@@ -187,12 +187,18 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
 	for {
-		r.awaitGrants(ctx)
+		began := r.opts.Clock.Now()
+		var revoked []string
+		if r.opts.Lease.Status().AwaitsGrants {
+			r.awaitGrants(ctx)
+			revoked = r.revokedGroups()
+		}
 		// The fallback goes first, so that a group that continues without a lease is not removed in between.
 		r.opts.Fallback.Step()
 		if settled := r.step(); !settled {
 			loop.ResetTimer(retry, min(minRetryInterval<<min(r.retries, 8), maxRetryInterval))
 		}
+		r.recordInterruptions(revoked, began)
 
 		select {
 		case <-ctx.Done():

@@ -2,9 +2,13 @@ package serving
 
 import (
 	"maps"
+	"net/netip"
+	"slices"
 	"time"
 
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/vip"
 )
 
 // A node that returns from a partition can get a group before it has seen that another one served it meanwhile. That node's
@@ -43,4 +47,34 @@ func (r *Reconciler) recentReleases() map[string]time.Duration {
 		}
 	}
 	return ages
+}
+
+// revokedGroups returns the served groups whose addresses the lease has removed since the last step, sorted.
+func (r *Reconciler) revokedGroups() (groups []string) {
+	view := r.opts.Health.Cluster().State
+	onHost := map[netip.Addr]bool{}
+	for _, ip := range vip.IPs(r.opts.Server.OnHost()) {
+		onHost[ip] = true
+	}
+	for name := range r.Active().Groups {
+		if g := view.Groups[name]; g != nil && !slices.ContainsFunc(g.IPs(), func(ip netip.Addr) bool { return onHost[ip] }) {
+			groups = append(groups, name)
+		}
+	}
+	slices.Sort(groups)
+	return groups
+}
+
+// recordInterruptions tells the history of the revoked groups that were granted again before a step could report their loss.
+func (r *Reconciler) recordInterruptions(revoked []string, since promise.Instant) {
+	now := r.opts.Clock.Now()
+	var resumed []Takeover
+	for _, group := range revoked {
+		if generation := r.Active().Groups[group]; generation != 0 {
+			resumed = append(resumed, Takeover{Group: group, Generation: generation, At: now, Gap: now.Sub(since), Continues: true})
+		}
+	}
+	if len(resumed) > 0 {
+		r.opts.RecordTakeovers(resumed)
+	}
 }

@@ -30,7 +30,7 @@ type Takeover struct {
 	Gap time.Duration
 	// After is the loss of quorum that preceded the takeover, or zero.
 	After lease.QuorumLoss
-	// Continues is set if the node has merely been assigned the group again, and has served it all along.
+	// Continues is set if the node has merely been assigned or granted the group again, and no other has served it.
 	Continues bool
 	// From and Why describe a move that the log lacks, because the group has left this node again before a commit. They are zero
 	// for any other.

@@ -79,6 +79,8 @@ type outage struct {
 	problem  string // see timeline
 	heldHere bool
 	doubted  string
+	// generation is that of the assignment which named this node at the end, or 0.
+	generation uint64
 	// wasMissed is set if this node has learned of the period only from its holder's report of the handover.
 	wasMissed bool
 	// awaitsClient is set while another host's service check may still show that the outage has not ended.
@@ -193,9 +195,11 @@ func (o *outage) revise(services status.Services, view *state.State, now promise
 	node, ago := services.HandedOver(o.group)
 	// A holder that this node has seen can have served again while this node was cut off.
 	isNews := node != o.after.holder || now.Add(-ago).Sub(o.after.until) > view.Profile.Lease
+	// Only in the fallback can a handover follow this node's start. Otherwise the group has been away again since then.
+	isEarlier := now.Add(-ago).Sub(o.endedAt) < view.Profile.Renew/2 || view.Groups[o.group].FallsBack()
 	switch {
 	case o.wasMissed:
-	case node != "" && node != o.doubted && isNews && now.Add(-ago).After(o.after.until):
+	case node != "" && node != o.doubted && isNews && isEarlier && now.Add(-ago).After(o.after.until):
 		o.after = period{holder: node, until: min(now.Add(-ago), o.endedAt), isOrderly: true}
 		o.wasMissed = true
 	case !view.Assignments[o.group].Reason.Cause.IsPlanned():
@@ -240,6 +244,9 @@ func (o *Outages) advance(
 	case !previous.Works || previous.Holder != service.Holder:
 		if isHere {
 			ended := outage{group: group, after: t.last, endedAt: now, problem: t.problem, heldHere: t.heldHere, doubted: t.doubted}
+			if a := view.Assignments[group]; a.Holder == o.opts.Node {
+				ended.generation = a.Generation
+			}
 			ended.awaitsClient = service.AwaitsClient && t.last.hadClients
 			ended.revise(services, view, now)
 			o.finished = append(o.finished, ended)

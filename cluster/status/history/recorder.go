@@ -157,11 +157,15 @@ func (r *Recorder) measure(cluster health.Cluster) time.Duration {
 			wait = min(wait, batchDelay)
 			continue
 		}
-		// The takeover has ended no outage: either there was none, or the clients are still not served.
+		// No snapshot has shown an outage end: there was none, it was too short, or the clients are still not served.
 		delete(r.takeovers, group)
-		r.add(view, state.GroupActive{
+		active := state.GroupActive{
 			Group: group, Generation: t.Generation, At: wallClock(t.At, now), From: t.From, Why: t.Why, Continues: t.Continues,
-		})
+		}
+		if t.Continues {
+			active.Downtime = t.Gap
+		}
+		r.add(view, active)
 	}
 	return wait
 }
@@ -183,8 +187,10 @@ func wallClock(at, now promise.Instant) time.Time { return time.Now().Add(at.Sub
 // caller holds mu.
 func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupActive {
 	view := cluster.State
-	active := state.GroupActive{Group: ended.group}
-	if a := view.Assignments[ended.group]; a.Holder == r.opts.Node {
+	active := state.GroupActive{Group: ended.group, Generation: ended.generation}
+	// Without a lease, the node's state may have named it all along, although the group has been elsewhere.
+	isStale := ended.generation == 0 || (ended.after.holder != "" && ended.after.holder != r.opts.Node)
+	if a := view.Assignments[ended.group]; a.Holder == r.opts.Node && isStale {
 		active.Generation = a.Generation
 	}
 	t, isTakeover := r.takeovers[ended.group]

@@ -52,8 +52,13 @@ func GroupHistories(groups []api.GroupStatus, events []*state.Event, from, to ti
 
 	histories := make([]GroupHistory, len(groups))
 	for i, status := range groups {
-		r := newReplay(status, eventsByGroup[status.Name], from)
-		for _, e := range asTheyHappened(eventsByGroup[status.Name]) {
+		recorded := eventsByGroup[status.Name]
+		happened := asTheyHappened(recorded)
+		r := newReplay(status, happened, from)
+		if len(recorded) > 0 && !slices.Contains(happened, recorded[0]) {
+			r = newReplay(status, recorded, from) // Only the superseded move names the first holder.
+		}
+		for _, e := range happened {
 			r.apply(e)
 		}
 		r.finish(status, to)
