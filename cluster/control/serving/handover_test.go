@@ -173,3 +173,11 @@ func TestPartlyReleasedGroupIsNotServedAgain(t *testing.T) {
 	s.challenged = nil
 	s.expectStep("between the batches")
 }
+
+func TestScriptFailsWhileItsGroupIsDeleted(t *testing.T) {
+	s := sceneWithHooks(t)
+	s.specify()
+	s.endScript(errors.New("no database"))
+	s.step()
+	clustertest.Diff(t, "conditions", 0, len(s.reconciler.Status().Conditions))
+}

@@ -153,7 +153,7 @@ func (s *scriptRuns) collect(view *state.State) []scriptResult {
 	s.results = nil
 	for _, result := range results {
 		switch {
-		case result.err == nil:
+		case result.err == nil, view.Groups[result.group] == nil:
 			s.forget(result.scriptKey)
 		case !errors.Is(result.err, context.Canceled):
 			s.failures[result.scriptKey] = scriptFailure{
