@@ -280,6 +280,10 @@ func TestVirtualMACOnTheWire(t *testing.T) {
 	if got := receive(t, cb).Src; got != ip("10.0.0.1") {
 		t.Errorf("the peer received an advert from %v, want 10.0.0.1", got)
 	}
+	// Recent kernels update a macvlan's multicast filter in a worker thread, which then passes the group on to the parent.
+	poll.Within(t, slack, "the virtual interface accepts the multicast group", func() bool {
+		return strings.Contains(a.IP(t, "maddr", "show", "dev", "eth0"), "01:00:5e:00:00:12")
+	})
 	if err := cb.Send(testAdvert(t, "10.0.0.2", "224.0.0.18")); err != nil {
 		t.Fatal(err)
 	}
