@@ -79,14 +79,22 @@ func scopeOf(ctx context.Context, peers Peers, c state.Check, took time.Duration
 	return scope
 }
 
-// Retest runs a check for a peer on which it has failed. The run counts towards neither rise nor fall. A check that this node
-// does not run in that form does not pass.
+// Retest runs a check for a peer on which it has failed. The run counts towards neither rise nor fall. Only a check that this
+// node runs itself can pass, or the form of a service check that needs no virtual IP.
 func (m *Monitor) Retest(ctx context.Context, c state.Check) (passes bool, err error) {
 	m.mu.Lock()
 	t := m.tasks[c.Name]
 	m.mu.Unlock()
-	if t != nil && t.check.Same(&c) {
+	isLocalForm := func(g *state.Group) bool {
+		local, exists := t.check.OnThisHost(g)
+		return exists && local.Same(&c)
+	}
+	switch {
+	case t == nil:
+	case t.check.Same(&c):
 		t.runOnce(ctx, func(o outcome) { passes = o.OK })
+	case slices.ContainsFunc(m.opts.Replica.View().Catalog().ByCheck[c.Name], isLocalForm):
+		passes = m.Once(ctx, []state.Check{c})[c.Name].State == OK
 	}
 	return passes, ctx.Err()
 }

@@ -16,7 +16,7 @@ const (
 
 // Probation says for how long a node is held responsible after a group has failed on it. The zero value means that it has not.
 //
-// The only way to test the node again is to give it the group. So its verdict ends after the group's damping time, whether or not
+// The only sure way to test the node again is to give it the group. So its verdict ends after the group's damping time, whether or not
 // anything was repaired. A test that fails costs clients an outage, so the node waits twice as long each time before it asks for
 // another one by preempting.
 type Probation struct {
@@ -35,6 +35,15 @@ func (p Probation) Failed(generation uint64, now promise.Instant) Probation {
 
 // Extended returns the probation of a failure that has gone on until now.
 func (p Probation) Extended(now promise.Instant) Probation { return p.Failed(p.generation, now) }
+
+// Repaired returns the probation of a node that has shown a repair, and so need not wait for longer than its verdict lasts.
+func (p Probation) Repaired() Probation {
+	p.repeats = 0
+	return p
+}
+
+// IsOverdue reports whether the node has waited so long that it must be tested with the group, whatever speaks against that.
+func (p Probation) IsOverdue(now promise.Instant) bool { return now.Sub(p.failedAt) >= maxProbation }
 
 // HasVerdict reports whether the last failure of a group still counts against the node.
 func (p Probation) HasVerdict(g *state.Group, now promise.Instant) bool {

@@ -1,10 +1,7 @@
 package serving
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -31,9 +28,6 @@ const (
 	// The retry interval doubles while the kernel keeps refusing an address.
 	minRetryInterval = 50 * time.Millisecond
 	maxRetryInterval = time.Second
-
-	// maxRefusalBackoff is the longest time for which the node does not preempt a group whose addresses the kernel refused.
-	maxRefusalBackoff = 10 * time.Minute
 
 	// `ip address flush`, which network scripts run, loops until no address is left and fails after a few rounds. So
 	// an address that is removed twice within flushWindow is only restored after flushPause.
@@ -105,6 +99,8 @@ type Options struct {
 	LinkHealth func(name string) bond.Health
 	// RunChecks is [check.Monitor.Once].
 	RunChecks func(context.Context, []state.Check) map[string]check.Status
+	// PassesOn has a peer run a check once. A peer that does not respond counts as a failure.
+	PassesOn func(ctx context.Context, node string, c state.Check) bool
 	// RecordTakeovers adds takeovers to the cluster's history. It must not block.
 	RecordTakeovers func([]Takeover)
 	// Triggers are notified when the state, or something that one of the above returns, has changed.
@@ -189,8 +185,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	for {
 		began := r.opts.Clock.Now()
 		var revoked []string
-		if r.opts.Lease.Status().AwaitsGrants {
-			r.awaitGrants(ctx)
+		if hasWaited := r.awaitGrants(ctx); hasWaited {
 			revoked = r.revokedGroups()
 		}
 		// The fallback goes first, so that a group that continues without a lease is not removed in between.
@@ -415,84 +410,6 @@ func (r *Reconciler) execute(o observation, p plan, actions handoverActions) lea
 	return update
 }
 
-// recordRefusals starts a backoff for each group with an address that the kernel refused.
-func (r *Reconciler) recordRefusals(served []state.Holding, outcome vip.Outcome) {
-	if len(outcome.Failed) > 0 {
-		r.retries++
-	} else {
-		r.retries = 0
-	}
-	problems := refusedGroups(served, outcome)
-	now := r.opts.Clock.Now()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, h := range served {
-		problem, refused := problems[h.Group]
-		switch {
-		case refused && r.refusals.fail(h.Group, problem, now):
-			r.opts.Log.Warn("the kernel refused an address", "group", h.Group, "problem", problem)
-			r.opts.StatusChanged.Notify()
-		case !refused && r.refusals.succeed(h.Group):
-			r.opts.Log.Info("the kernel has accepted all addresses of the group", "group", h.Group)
-			r.opts.StatusChanged.Notify()
-		}
-	}
-}
-
-// refusedGroups describes, by group, an address that the kernel refused. It ignores missing interfaces: the health
-// report covers those, and recovers as soon as the interface is back.
-func refusedGroups(served []state.Holding, outcome vip.Outcome) map[string]string {
-	if len(outcome.Failed) == 0 {
-		return nil
-	}
-	groupOf := map[vip.ID]string{}
-	for _, h := range served {
-		for _, a := range addressesOf(h) {
-			groupOf[a.ID()] = h.Group
-		}
-	}
-	problems := map[string]string{}
-	for _, f := range outcome.Failed {
-		if group, ok := groupOf[f.Address.ID()]; ok && !errors.Is(f.Err, vip.ErrNoInterface) {
-			problems[group] = fmt.Sprintf("%s on %s: %v", f.Address.Prefix.Addr(), f.Address.Interface, f.Err)
-		}
-	}
-	return problems
-}
-
-func (r *Reconciler) recordTakeovers(cluster health.Cluster, o observation, p plan, served []state.Holding) {
-	confirmed := r.takeovers.update(takeoverInput{
-		now:           r.opts.Clock.Now(),
-		view:          o.view,
-		node:          o.node,
-		waiting:       p.allocation.Waiting,
-		served:        served,
-		preparing:     r.handovers.groupsIn(preparing),
-		downtimeSince: r.opts.Lease.MaxDowntime,
-		quorumLoss:    r.opts.Lease.Status().LastLoss,
-		heldElsewhere: o.heldElsewhere,
-		whyYielded:    func(group string) state.Reason { return whyYielded(cluster, group) },
-	})
-	if len(confirmed) > 0 {
-		r.opts.RecordTakeovers(confirmed)
-	}
-}
-
-// whyYielded returns why the assigned holder of a group reports that it is ineligible, or a zero Reason.
-func whyYielded(cluster health.Cluster, group string) state.Reason {
-	view := cluster.State
-	holder := view.Assignments[group].Holder
-	fitness := cluster.HealthFor(holder, map[string]*state.Group{group: view.Groups[group]})
-	why := cmp.Or(fitness.Ineligible[group], fitness.Refused[group])
-	switch {
-	case why == "":
-		return state.Reason{}
-	case fitness.OtherRole[group]:
-		return state.Reason{Cause: state.LacksRole, Node: holder, Detail: why}
-	}
-	return state.Reason{Cause: state.NodeUnhealthy, Node: holder, Detail: why}
-}
-
 // publish makes the result of an update visible to other goroutines. It fills in the groups and the handovers of after.
 func (r *Reconciler) publish(after ActiveGroups, served []state.Holding, update lease.Update) {
 	before := r.Active()
@@ -552,12 +469,14 @@ func (r *Reconciler) announceAgain(served []state.Holding) {
 
 // awaitGrants waits while a voter has more grants for this node. They arrive one datagram per round trip, and a step for
 // each would delay the next.
-func (r *Reconciler) awaitGrants(ctx context.Context) {
+func (r *Reconciler) awaitGrants(ctx context.Context) (hasWaited bool) {
 	for range maxBatchTime / batchPoll {
 		if !r.opts.Lease.Status().AwaitsGrants || !loop.Sleep(ctx, batchPoll) {
-			return
+			break
 		}
+		hasWaited = true
 	}
+	return hasWaited
 }
 
 func addressesOf(holdings ...state.Holding) []vip.Address {

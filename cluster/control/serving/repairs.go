@@ -7,34 +7,44 @@ import (
 	"time"
 
 	"vipd/cluster/control/check"
+	"vipd/cluster/control/health"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 )
 
-// WatchRepairs tests this node's own service while that of a group fails on every host, until ctx ends. Moving the group is the
-// only real test, and becomes rare in a long outage, so clients would otherwise wait for minutes after a repair.
+// The only real test of a host's service is to give it the group, and clients pay for one that fails. So a host whose service has
+// failed also runs the service checks against its loopback address. That cannot see every fault, and a service need not listen
+// there, so only two results count:
 //
-// Only a change from failing to passing counts, because a test without the address cannot see every fault.
+//   - The checks fail here but pass on the holder's loopback address. The service is still broken.
+//   - The checks have failed here, and pass now. The service has been repaired.
+
+// localTest is what the runs on the loopback address have shown since a group left this node.
+type localTest struct {
+	next         time.Time
+	hasFailed    bool
+	passingSince time.Time
+}
+
+// WatchRepairs tests the services that have failed on this node, without their addresses, until ctx ends.
 func (r *Reconciler) WatchRepairs(ctx context.Context) error {
-	// repairedAt has the groups that have failed here, with the time since which they pass, or zero.
-	repairedAt := map[string]time.Time{}
+	tests := map[string]*localTest{} // by group
 	loop.Run(ctx, loop.Subscribe(r.ActiveChanged()), func() time.Duration {
-		view := r.opts.Health.Cluster().State
-		isFailing := r.failuresHere(ctx)
-		maps.DeleteFunc(repairedAt, func(group string, _ time.Time) bool {
-			_, isStranded := isFailing[group]
-			return !isStranded || view.Groups[group] == nil
-		})
-		for group, fails := range isFailing {
-			switch since, hasFailed := repairedAt[group]; {
-			case fails:
-				repairedAt[group] = time.Time{}
-			case !hasFailed:
-			case since.IsZero():
-				repairedAt[group] = time.Now()
-			case time.Since(since) > riseTime(view, view.Groups[group]): // The holder would have noticed a repair of all hosts.
-				delete(repairedAt, group)
-				r.services.repair(group)
+		cluster := r.opts.Health.Cluster()
+		failed := r.services.failedEarlier(cluster)
+		maps.DeleteFunc(tests, func(group string, _ *localTest) bool { return failed[group] == nil })
+		var due []*state.Group
+		for _, group := range slices.Sorted(maps.Keys(failed)) {
+			if tests[group] == nil {
+				tests[group] = &localTest{}
+			}
+			if time.Until(tests[group].next) < loop.Tick/2 {
+				due = append(due, failed[group])
+			}
+		}
+		run := func(g *state.Group) bool { return r.testLocally(ctx, cluster, g, tests[g.Name]) }
+		for _, changed := range loop.Parallel(due, run) {
+			if changed {
 				r.opts.StatusChanged.Notify()
 			}
 		}
@@ -43,34 +53,36 @@ func (r *Reconciler) WatchRepairs(ctx context.Context) error {
 	return nil
 }
 
-// riseTime returns how long a group's service checks take to notice a repair, and half a tick for the report.
-func riseTime(view *state.State, g *state.Group) (longest time.Duration) {
-	for _, c := range serviceChecks(view, g) {
-		longest = max(longest, time.Duration(c.Rise)*c.Interval)
-	}
-	return longest + loop.Tick/2
-}
-
-// failuresHere reports, for each stranded group, whether a service check fails on this host without the group's addresses.
-func (r *Reconciler) failuresHere(ctx context.Context) map[string]bool {
-	cluster := r.opts.Health.Cluster()
+// testLocally runs the service checks of a group once, and reports whether that has changed the node's status.
+func (r *Reconciler) testLocally(ctx context.Context, cluster health.Cluster, g *state.Group, test *localTest) (changed bool) {
 	view := cluster.State
-	groups := r.services.stranded(cluster)
-	checks := map[string]state.Check{}
-	for _, g := range groups {
-		for _, name := range view.ServiceChecks(g) {
-			if local, exists := view.CheckToRun(name).OnThisHost(g); exists {
-				checks[name] = local
-			}
+	var checks []state.Check
+	var interval, riseTime time.Duration
+	for _, name := range view.ServiceChecks(g) {
+		local, exists := view.CheckToRun(name).OnThisHost(g)
+		if !exists {
+			return false
 		}
+		checks = append(checks, local)
+		interval = max(interval, local.Interval)
+		riseTime = max(riseTime, time.Duration(local.Rise)*local.Interval)
 	}
-	if len(checks) == 0 {
-		return nil
+	test.next = time.Now().Add(interval)
+	results := r.opts.RunChecks(ctx, checks)
+
+	switch i := slices.IndexFunc(checks, func(c state.Check) bool { return results[c.Name].State != check.OK }); {
+	case i >= 0:
+		test.hasFailed, test.passingSince = true, time.Time{}
+		// A service that a script starts, or that is not tested at a VIP, may well run on the holder alone.
+		mayBeStopped := g.StartsService() || !view.Checks[checks[i].Name].Targets(g)
+		return !mayBeStopped && !r.services.isConfirmed(g.Name) &&
+			r.opts.PassesOn(ctx, cluster.HolderOf(g.Name), checks[i]) && r.services.confirm(g.Name)
+	case !test.hasFailed:
+	case test.passingSince.IsZero():
+		test.passingSince = time.Now()
+	case time.Since(test.passingSince) > riseTime+loop.Tick/2: // If all hosts were repaired at once, the holder has reported it by now.
+		test.hasFailed = false
+		return r.services.repair(g.Name)
 	}
-	results := r.opts.RunChecks(ctx, slices.Collect(maps.Values(checks)))
-	isFailing := map[string]bool{}
-	for _, g := range groups {
-		isFailing[g.Name] = slices.ContainsFunc(view.ServiceChecks(g), func(name string) bool { return results[name].State != check.OK })
-	}
-	return isFailing
+	return false
 }

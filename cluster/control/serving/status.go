@@ -69,18 +69,6 @@ func (r *Reconciler) Status() Status {
 	return s
 }
 
-// addRefusals adds the groups with an address that the kernel has refused. The caller holds mu.
-func (r *Reconciler) addRefusals(s *Status, view *state.State) {
-	now := r.opts.Clock.Now()
-	for name, reason := range r.refusals.running(now) {
-		if g := view.Groups[name]; g != nil && r.refusals.age(name, now) < health.ProbationTime(g) {
-			s.Refused[name] = reason
-		} else {
-			s.OnProbation = append(s.OnProbation, name)
-		}
-	}
-}
-
 // conflicts returns a condition for each served address that another host claims too, in a stable order.
 func (r *Reconciler) conflicts() []condition.Condition {
 	cluster := r.opts.Health.Cluster()

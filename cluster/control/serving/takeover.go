@@ -99,7 +99,8 @@ func newTakeoverTracker() *takeoverTracker {
 	}
 }
 
-// update returns the takeovers that the log has confirmed since the last call, or that have ended without that.
+// update returns the takeovers that are new to the history: those that the log has confirmed since the last call, and those
+// that it never will.
 func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -135,6 +136,7 @@ func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 		if _, isHere := isServed[group]; isHere {
 			continue
 		}
+		// Clients saw this move, so it belongs in the history, although the group has left before the log named this node.
 		if ended := t.tenures[group]; ended.served && ended.recorded == 0 && ended.Generation != 0 {
 			ended.From, ended.Why = cmp.Or(ended.before.Holder, ended.before.Last), ended.reason(ended.before)
 			confirmed = append(confirmed, ended.Takeover)

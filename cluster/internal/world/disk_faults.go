@@ -24,7 +24,6 @@ func (h *Host) FullDisk(full bool) {
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
 	h.disk.broken = nil
-	h.diskFreedAt = time.Now()
 	if full {
 		h.disk.broken = syscall.ENOSPC
 	}

@@ -39,6 +39,9 @@ func (s everydaySetup) events() []everydayEvent {
 		if e.row == failover && s.uses(fallsBack) {
 			events[i].row = fallback // One failure costs a pair its quorum.
 		}
+		if e.name == fullDisk.name && (s.Hosts == 2 || s.uses("about: role")) {
+			events[i].row = comeback // No other host may be able to serve during the restart.
+		}
 		if e.name == pathCut.name && s.uses(fallsBack) {
 			events[i] = splitPair
 		}
@@ -54,6 +57,13 @@ var pathCut = everydayEvent{name: "path to a peer cut", row: harmless, begin: fu
 var splitPair = everydayEvent{name: "hosts separated", row: plannedMove, begin: func(w *World, h *Host) func() {
 	w.disturb(w.Holder("g1"))
 	return pathCut.begin(w, h)
+}}
+
+// This disk has no reserve, so the daemon restarts once it can write again.
+var fullDisk = everydayEvent{name: "disk full", row: failover, begin: func(w *World, h *Host) func() {
+	w.disturb(h)
+	h.FullDisk(true)
+	return func() { h.FullDisk(false) }
 }}
 
 var hostEvents = []everydayEvent{
@@ -76,11 +86,7 @@ var hostEvents = []everydayEvent{
 	{name: "machine suspended", row: failover, begin: func(_ *World, h *Host) func() { return h.Suspend() }},
 
 	{name: "disk slow", row: harmless, begin: slowDisk(300 * time.Millisecond)},
-	// This disk has no reserve, so the daemon restarts once it can write again.
-	{name: "disk full", row: failover, begin: func(w *World, h *Host) func() {
-		h.FullDisk(true)
-		return func() { h.FullDisk(false) }
-	}},
+	fullDisk,
 	{name: "disk restored", row: failover, begin: restoreDisk, isCommand: true},
 
 	pathCut,

@@ -156,7 +156,8 @@ func (tr trial) run(w *World) {
 	var ends []func()
 	for i, s := range tr.strikes {
 		rows = append(rows, s.row)
-		if s.row == filteredPort || (s.row == failedCheck && tr.setup.uses("about: service")) {
+		// Nothing but the group itself can test a port that drops it, or a service that works nowhere.
+		if s.row == filteredPort || (s.row == failedCheck && s.hits == everyone && tr.setup.uses("about: service")) {
 			rows = append(rows, slices.Repeat([]row{s.row}, tr.retests(i))...)
 		}
 		ends = append(ends, s.begin(w, victims[s.victim]))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/status/overview"
@@ -32,12 +33,33 @@ func TestStandbyWithABadCableGetsNothing(t *testing.T) {
 	})
 }
 
-// A preferred host whose service stays broken is tested again less and less often, and each test is short.
+// A preferred host does not take a group back while it can tell, without the address, that its service is still broken.
+func TestServiceIsRetestedOnLoopback(t *testing.T) {
+	need.Time(t)
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		a, b := w.Host("a"), w.Host("b")
+		w.expect(failedCheck)
+		w.Sleep(placementTime)
+		a.SetService(false)
+		w.awaitHolder("g1", b, checkFailoverTime)
+		w.stays("g1", b, 4*damping)
+		if !warns(b, condition.ServiceFailed, "when a last held it") {
+			w.Fail("status has forgotten a service that is still broken")
+		}
+		a.SetService(true)
+		w.awaitHolder("g1", a, recoveryDelay)
+	})
+}
+
+// A service that listens only on the VIP can be tested only with the group. While it stays broken on the preferred host, that
+// happens less and less often, and each test is short.
 func TestRetestsOfABrokenServiceAreCheap(t *testing.T) {
 	need.Time(t)
 	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
 		w.expect(failedCheck)
 		w.Sleep(settleTimeout)
+		w.Host("a").BindServiceToVIPs()
+		w.Host("b").BindServiceToVIPs()
 		w.Host("a").SetService(false)
 		w.awaitHolder("g1", w.Host("b"), checkFailoverTime)
 		w.Sleep(time.Second)

@@ -54,7 +54,7 @@ type Host struct {
 
 	isPrepared       bool // the script /prepare has started the service
 	failsNextRequest bool
-	diskFreedAt      time.Time
+	ignoresLoopback  bool // the service listens only on the virtual IPs
 	isRestored       bool // the disk has been restored from a backup, so that the vote does not count for now
 
 	// These count the active faults of each kind; see network_faults.go.

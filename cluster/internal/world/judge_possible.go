@@ -25,7 +25,7 @@ func (h *Host) mightSucceed(g *state.Group) bool {
 func (h *Host) couldHoldDespite(loss float64, g *state.Group) bool {
 	o := h.world.orders
 	isAllowed := g.Allows(&state.Node{Name: h.Name}) && !h.isWitness() && !o.drained[h.Name]
-	isReady := h.runsVipd() && !h.mayBeRestarting() && h.couldServe(g) && h.lossFor(g) <= max(loss, 0.01)
+	isReady := h.runsVipd() && h.couldServe(g) && h.lossFor(g) <= max(loss, 0.01)
 	return isAllowed && isReady && (g.FallsBack() || h.reachesQuorum(g, loss))
 }
 
@@ -95,9 +95,5 @@ func (h *Host) reachesQuorum(g *state.Group, maxLoss float64) bool {
 
 // remembersItsGrants reports whether a running voter can know what it has granted. Until then, it must not grant anything.
 func (h *Host) remembersItsGrants() bool {
-	hasLostWrites := h.isRestored || h.mayBeRestarting()
-	return !hasLostWrites && time.Since(latest(h.process.startedAt, h.resumed)) > h.world.orders.longestLease
+	return !h.isRestored && time.Since(latest(h.process.startedAt, h.resumed)) > h.world.orders.longestLease
 }
-
-// mayBeRestarting reports whether the host's disk has just become writable again, which makes its daemon restart.
-func (h *Host) mayBeRestarting() bool { return time.Since(h.diskFreedAt) < 5*time.Second }

@@ -40,6 +40,11 @@ func (h *Host) SetService(up bool) {
 	h.world.fault(func() { h.serviceDown.Store(!up) }, "the service on %s is up: %t", h.Name, up)
 }
 
+// BindServiceToVIPs makes a host's service refuse connections to its loopback address.
+func (h *Host) BindServiceToVIPs() {
+	h.world.fault(func() { h.ignoresLoopback = true }, "the service on %s listens only on the virtual IPs", h.Name)
+}
+
 // FailOneRequest makes a host's service respond to its next request with status 503.
 func (h *Host) FailOneRequest() {
 	h.world.fault(func() { h.failsNextRequest = true }, "the service on %s fails one request", h.Name)
@@ -82,16 +87,17 @@ func (k processKernel) Connect(ctx context.Context, address string) (net.Conn, e
 		return nil, err
 	}
 	var server *Host
-	isAnswered := false
+	var isAnswered, isRefused bool
 	for backoff := time.Second; ; backoff *= 2 { // A lost SYN is retransmitted, as by Linux.
 		err := k.call(func() error {
 			server, isAnswered = k.host.sendSYN(to.Addr())
+			isRefused = server != nil && (server.serviceDown.Load() || (server.ignoresLoopback && to.Addr().IsLoopback()))
 			return nil
 		})
 		switch {
 		case err != nil:
 			return nil, err
-		case server != nil && server.serviceDown.Load():
+		case isRefused:
 			return nil, syscall.ECONNREFUSED
 		case isAnswered:
 			client, accepted := net.Pipe()

@@ -118,7 +118,7 @@ func TestStandbyWithFailedDiskReplacesFailingHolder(t *testing.T) {
 // The same holds if the holder's switch port drops the address, although the leader reassigns the group at once.
 func TestStandbyWithFailedDiskReplacesUnreachableHolder(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
-		w.expect(deadPort)
+		w.expect(filteredPort)
 		enableProbes(w)
 		holder := w.awaitLeader(w.Host("c"))
 		standby := w.Hosts(holder, w.Host("c"))[0]

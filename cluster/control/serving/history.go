@@ -1,21 +1,57 @@
 package serving
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
+	"vipd/cluster/control/health"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/vip"
 )
 
-// A node that returns from a partition can get a group before it has seen that another one served it meanwhile. That node's
-// report tells it, so that the history has the right downtime.
+// This file tells the history what only the reconciler knows. None of it affects what is served.
 
-// releaseReportedFor outlasts the loss of one report.
+// releaseReportedFor is how long the node reports that it has released a group, and outlasts the loss of one report. A node that
+// returns from a partition can get a group before it has seen that this one served it meanwhile, and would overstate the downtime.
 const releaseReportedFor = 1500 * time.Millisecond
+
+// recordTakeovers passes on the takeovers that the log has confirmed.
+func (r *Reconciler) recordTakeovers(cluster health.Cluster, o observation, p plan, served []state.Holding) {
+	confirmed := r.takeovers.update(takeoverInput{
+		now:           r.opts.Clock.Now(),
+		view:          o.view,
+		node:          o.node,
+		waiting:       p.allocation.Waiting,
+		served:        served,
+		preparing:     r.handovers.groupsIn(preparing),
+		downtimeSince: r.opts.Lease.MaxDowntime,
+		quorumLoss:    r.opts.Lease.Status().LastLoss,
+		heldElsewhere: o.heldElsewhere,
+		whyYielded:    func(group string) state.Reason { return whyYielded(cluster, group) },
+	})
+	if len(confirmed) > 0 {
+		r.opts.RecordTakeovers(confirmed)
+	}
+}
+
+// whyYielded returns why the assigned holder of a group reports that it is ineligible, or a zero Reason.
+func whyYielded(cluster health.Cluster, group string) state.Reason {
+	view := cluster.State
+	holder := view.Assignments[group].Holder
+	fitness := cluster.HealthFor(holder, map[string]*state.Group{group: view.Groups[group]})
+	why := cmp.Or(fitness.Ineligible[group], fitness.Refused[group])
+	switch {
+	case why == "":
+		return state.Reason{}
+	case fitness.OtherRole[group]:
+		return state.Reason{Cause: state.LacksRole, Node: holder, Detail: why}
+	}
+	return state.Reason{Cause: state.NodeUnhealthy, Node: holder, Detail: why}
+}
 
 // noteReleases records the groups that worked on this node until this step. served has those that stay.
 func (r *Reconciler) noteReleases(o observation, served []state.Holding) {
