@@ -58,6 +58,6 @@ func (h handler) checkResult(node string, c *state.Check) api.CheckResult {
 	}
 	return api.CheckResult{
 		Node: node, State: string(result.State), Since: result.Since.UTC(), Value: result.Value, Text: result.Text,
-		OtherRole: result.State == check.Failing && result.LacksRole(c), AsClient: result.AsClient,
+		OtherRole: result.State == check.Failing && result.LacksRole(c), Broken: result.IsBroken, AsClient: result.AsClient,
 	}
 }

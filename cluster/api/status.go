@@ -297,6 +297,8 @@ type CheckResult struct {
 	Text  string    `json:"text,omitempty"`  // the output of the last run
 	// OtherRole reports that a failing role check has found a healthy node with another role.
 	OtherRole bool `json:"other_role,omitempty"`
+	// Broken reports that the check could not find out what it should, and passes for lack of a result.
+	Broken bool `json:"broken,omitempty"`
 	// AsClient reports that the node runs a service check against another node, so that the result moves nothing.
 	AsClient bool `json:"as_client,omitempty"`
 }
@@ -306,6 +308,8 @@ func (r CheckResult) Describe() string {
 	switch {
 	case r.OtherRole:
 		return "other role"
+	case r.Broken:
+		return "broken"
 	case r.AsClient:
 		return r.State + " as client"
 	}
@@ -313,7 +317,7 @@ func (r CheckResult) Describe() string {
 }
 
 // IsFault reports whether the result needs attention.
-func (r CheckResult) IsFault() bool { return r.State == "failing" && !r.OtherRole }
+func (r CheckResult) IsFault() bool { return r.Broken || (r.State == "failing" && !r.OtherRole) }
 
 // EventsRequest asks for the cluster's history. A zero filter field matches all events.
 type EventsRequest struct {

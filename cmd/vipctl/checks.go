@@ -18,6 +18,7 @@ func (c *ctl) checksCommand() *cobra.Command {
 is one of:
   ok, failing   the result of the check
   waiting       there is no result yet; the node keeps its groups, but gets no new ones
+  broken        a file check cannot use its file, which then counts as 0
   other role    the node is healthy, but lacks the role that a check with "about: role" looks for
   unknown       the node is not reporting
 

@@ -66,7 +66,7 @@ func assignmentText(g api.GroupStatus) string {
 	if g.Preferred != "" {
 		fmt.Fprintln(&b, pinnedText(g))
 	}
-	if e := g.LastOutage; e != nil {
+	if e := g.LastOutage; e != nil && g.State.Up() { // Otherwise the last outage is the one that is going on.
 		fmt.Fprintf(&b, "Last outage: downtime %s, until %s",
 			overview.Downtime(e), e.ServedSince().Local().Format("2 Jan 15:04:05"))
 		if e.Reason != "" {

@@ -3,6 +3,7 @@ package overview
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"vipd/cluster/core/state"
 )
@@ -58,6 +59,9 @@ func summary(e *state.Event) string {
 	case state.EventFailing:
 		return fmt.Sprintf("%s is failing on %s", e.Subject, e.Node)
 	case state.EventRecovered:
+		if strings.HasPrefix(e.Subject, "group ") { // Such a verdict also ends without a test.
+			return fmt.Sprintf("the failure of %s on %s no longer counts", e.Subject, e.Node)
+		}
 		return fmt.Sprintf("%s has recovered on %s", e.Subject, e.Node)
 	case state.EventPaused:
 		if e.Duration > 0 {
