@@ -105,7 +105,7 @@ func planMove(view *state.State, fitness placement.Health, r api.MoveRequest, di
 		Reason:  state.Reason{Cause: state.ByOperator},
 		Pin:     true,
 		Deficit: ranking[i].Deficit,
-		Groups:  expectedGenerations(view, g),
+		Groups:  placement.ExpectedWith(view, g),
 	}, nil
 }
 
@@ -121,19 +121,11 @@ func (h handler) unpin(ctx context.Context, group string) (api.GroupStatus, erro
 			return h.explain(group)
 		}
 		// A move to the current holder without Pin removes the pin.
-		move := state.Move{To: view.Assignments[group].Holder, Groups: expectedGenerations(view, g)}
+		move := state.Move{To: view.Assignments[group].Holder, Groups: placement.ExpectedWith(view, g)}
 		if err := h.Proposer.Commit(ctx, state.Command{Assign: &state.Assign{Moves: []state.Move{move}}}); err != nil {
 			return api.GroupStatus{}, err
 		}
 	}
-}
-
-// expectedGenerations returns the groups that move together with g, each with its current generation.
-func expectedGenerations(view *state.State, g *state.Group) (groups []state.Expected) {
-	for _, name := range placement.MovesWith(view, g) {
-		groups = append(groups, state.Expected{Group: name, Generation: view.Assignments[name].Generation})
-	}
-	return groups
 }
 
 // HandOver releases all groups of this node, whose host is about to stop its services.

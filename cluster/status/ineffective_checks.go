@@ -12,9 +12,10 @@ import (
 	"vipd/cluster/core/state"
 )
 
-// IneffectiveChecks returns a warning for each weighted check whose failure on the preferred node would leave its group
-// there, and for each that needs the group's own address. It needs no cluster: it asks placement what would happen on the
-// nodes that each group names.
+// IneffectiveChecks returns a warning for each check that can never move its group. That is one whose weight is too small, or a
+// host check that connects to the group's own address.
+//
+// It needs no cluster, because it asks placement what would happen on the nodes that each group names.
 func IneffectiveChecks(groups []state.Group, checks []state.Check) (warnings []string) {
 	for _, g := range groups {
 		for _, use := range g.Checks {

@@ -16,7 +16,8 @@ const maxLateness = 500 * time.Millisecond
 func (t *task) repeat(ctx context.Context, due time.Time, record func(outcome)) {
 	interval := t.check.Interval
 	for {
-		var recording sync.WaitGroup // The next turn may go to a peer that record is waiting for.
+		// record may wait for a peer's retest while that peer waits for one here, so it must not hold up the end of the turn.
+		var recording sync.WaitGroup
 		t.runOnce(ctx, func(o outcome) { recording.Go(func() { record(o) }) })
 		recording.Wait()
 		// The schedule does not drift with the duration of the runs. A run that is only a little late still takes place, because

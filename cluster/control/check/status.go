@@ -97,7 +97,8 @@ func (d *debouncer) wouldFail(o outcome) bool {
 	return !o.OK && next.State == Failing
 }
 
-// add applies an outcome, and reports whether more has changed than the text.
+// add applies an outcome, and reports whether the status has changed. A new text alone does not count, because it may differ in
+// every run.
 func (d *debouncer) add(now time.Time, o outcome) bool {
 	before := d.Status
 	d.Value = o.Value
@@ -132,6 +133,7 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 	if !o.OK || d.State != Failing { // A success that is not enough for rise leaves the scope as it is.
 		d.Scope = o.Scope
 	}
+	// A failing check that begins to time out counts as silent only after fall such runs, like any other change of its state.
 	d.silences++
 	if !o.NoResponse {
 		d.silences = 0

@@ -66,9 +66,7 @@ func (r *Runner) takeBack(ctx context.Context, groups []string) {
 	move := state.Move{To: r.opts.Self.Node, Reason: state.Reason{Cause: state.ByOperator}}
 	for _, name := range groups {
 		if g := view.Groups[name]; g != nil {
-			for _, member := range placement.MovesWith(view, g) {
-				move.Groups = append(move.Groups, state.Expected{Group: member, Generation: view.Assignments[member].Generation})
-			}
+			move.Groups = append(move.Groups, placement.ExpectedWith(view, g)...)
 		}
 	}
 	if len(move.Groups) == 0 {

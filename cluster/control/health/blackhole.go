@@ -57,7 +57,7 @@ func (b blackholes) update(view *state.State, self string, reports map[string]Re
 		assignment := view.Assignments[group]
 		isLeaving := assignment != nil && (assignment.Holder != self || reports[self].Holds[group] == 0)
 		handingOver := entry.failingSince != 0 && isLeaving && now.Sub(entry.probation.failedAt) < MaxReportAge
-		if verdicts[group].IsBlackholed() || handingOver {
+		if verdicts[group].IsBlackholed() || handingOver { // A doubtful verdict fails a retest, but does not count as downtime.
 			entry.For = now.Sub(entry.failingSince)
 		} else {
 			entry.For = 0
