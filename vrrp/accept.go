@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 )
 
 // Packet is a received IP packet of protocol 112. Its addresses have no zones.
@@ -18,7 +19,7 @@ type Packet struct {
 // does not have to be one of the unicast peers.
 //
 // An address list that differs only in part is accepted, as by keepalived since 2.3.3, because dropping such adverts
-// causes split brain. The caller compares the lists.
+// causes split brain. The caller then calls compare.
 func (c *Config) accept(p Packet, known bool) (Advertisement, error) {
 	if err := c.acceptHeader(p, known); err != nil {
 		return Advertisement{}, err
@@ -82,6 +83,23 @@ func (c *Config) acceptContent(a Advertisement) error {
 	return nil
 }
 
+// longestInterval is the longest interval that a BACKUP adopts from a master. A single packet can specify 40 s, which would keep
+// it from taking over for two minutes. Some difference must be tolerated, because administrators reconfigure one router at a time.
+func (c *Config) longestInterval() time.Duration { return max(3*c.Interval, 3*time.Second) }
+
+// compare returns an error that wraps a Reason if an accepted advert shows that its sender may not work with this router.
+func (c *Config) compare(a Advertisement, p Packet) error {
+	if a.Interval > c.longestInterval() {
+		return fmt.Errorf("%w: %v, and at most %v is followed", IntervalMismatch, a.Interval, c.longestInterval())
+	}
+	// This router accepts both forms, but a strict sender drops the other one.
+	wire := Wire{Src: p.Src, Dst: p.Dst}
+	if a.Version == V3 && p.Dst.Is4() && checksum(p.Payload[:headerLen+4*len(a.Addresses)], wire, !c.ChecksumAsV2) != 0 {
+		return ChecksumMismatch
+	}
+	return c.compareAddresses(a.Addresses)
+}
+
 // compareAddresses returns an error if a list differs from the configured one. The order does not matter.
 func (c *Config) compareAddresses(got []netip.Addr) error {
 	for _, ip := range c.Addresses {
@@ -117,6 +135,7 @@ const (
 	WrongVRID        Reason = "wrong vrid"    // for another virtual router
 	AuthMismatch     Reason = "auth mismatch" // wrong password
 	IntervalMismatch Reason = "interval mismatch"
+	ChecksumMismatch Reason = "the other form of the checksum"
 	AddressMismatch  Reason = "address list mismatch"
 	OtherRouter      Reason = "other addresses" // none of this router's
 	WantUnicast      Reason = "multicast to a unicast router"

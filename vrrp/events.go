@@ -1,6 +1,9 @@
 package vrrp
 
-import "net/netip"
+import (
+	"net/netip"
+	"time"
+)
 
 // State is a virtual router's state (RFC 9568 section 6.3).
 type State uint8
@@ -18,12 +21,15 @@ func (s State) String() string { return [...]string{"INIT", "BACKUP", "MASTER"}[
 // Event is an input of Step.
 type Event interface{ event() }
 
-// Start starts a virtual router whose interface is up (RFC 9568's Startup). If another node of the cluster ran the
-// router until a moment ago, Wait continues that router's master down timer.
-type Start struct{ Wait Wait }
+// Start starts a virtual router whose interface is up (RFC 9568's Startup). If the host has been listening already, the wait for a
+// master begins at Since. Heard is the advert that arrived then, if any.
+type Start struct {
+	Since time.Time
+	Heard *Packet
+}
 
-// Inherit starts as MASTER at once and sends an advert. Another node of the cluster was master and has stopped, and the
-// peers should not notice. A master of higher priority still wins with its next advert.
+// Inherit starts as MASTER at once and sends an advert. The caller knows that no other router is master, so there is
+// nobody to wait for. A master of higher priority still wins with its next advert.
 type Inherit struct{}
 
 // Shutdown stops without an advert. If no other node inherits from a master, the caller sends an advert with

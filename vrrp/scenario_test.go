@@ -23,7 +23,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the expected output of testda
 //
 //	router KEY=VALUE ...       creates a machine
 //	TIME start                 (and inherit, stop, tick, priority N)
-//	TIME start until=TIME      continues the wait of another router; "missing": no advert is expected
+//	TIME start since=TIME      has listened since then; further keys describe the advert that arrived then
 //	TIME advert KEY=VALUE ...  a packet arrives
 //
 // TIME is relative to the creation of the machine. "deadline" is the machine's deadline, "deadline-1ns" the moment
@@ -132,8 +132,11 @@ func (p *player) event(t *testing.T, words []string) vrrp.Event {
 		return vrrp.SetPriority{Priority: number(t, words[1])}
 	case "start":
 		kv := parseKeys(t, words[1:])
-		_, missing := kv["missing"]
-		return vrrp.Start{Wait: vrrp.Wait{Until: epoch.Add(duration(t, kv["until"])), Missing: missing}}
+		start := vrrp.Start{Since: epoch.Add(duration(t, kv["since"]))}
+		if delete(kv, "since"); len(kv) > 0 {
+			start.Heard = new(p.packet(t, kv))
+		}
+		return start
 	case "advert":
 		return vrrp.Received{Packet: p.packet(t, parseKeys(t, words[1:]))}
 	}

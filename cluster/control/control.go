@@ -74,8 +74,6 @@ type Options struct {
 	HasAddress func(netip.Addr) (bool, error)
 	// Dial connects to a peer's cluster port.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// QueryRouters calls [vrrprouter.Predecessors.Reported] on another member.
-	QueryRouters func(context.Context, *state.Node, state.Process) (map[string]vrrprouter.ReportedRouters, error)
 	// RetestOn calls [check.Monitor.Retest] on another host.
 	RetestOn func(context.Context, *state.Node, state.Check) (passes bool, err error)
 	// SendConnections calls [tickle.Tickler.Receive] on another host.
@@ -100,17 +98,16 @@ type Control struct {
 	leadership *consensus.Leadership
 
 	// Addresses, virtual routers and hooks.
-	Addresses    *serving.Reconciler
-	Routers      *vrrprouter.Manager
-	Predecessors *vrrprouter.Predecessors
-	Fallback     *vrrprouter.Fallback
-	Notifier     *hook.Notifier
-	takeovers    *consensus.Syncer
-	conflicts    *serving.ConflictProbe
-	attacher     *hook.Attacher
-	missing      *hook.MissingScripts
-	routed       *hook.RoutingFence
-	routes       *hook.Routes
+	Addresses *serving.Reconciler
+	Routers   *vrrprouter.Manager
+	Fallback  *vrrprouter.Fallback
+	Notifier  *hook.Notifier
+	takeovers *consensus.Syncer
+	conflicts *serving.ConflictProbe
+	attacher  *hook.Attacher
+	missing   *hook.MissingScripts
+	routed    *hook.RoutingFence
+	routes    *hook.Routes
 
 	// The clients' TCP connections.
 	Connections *tickle.Publisher
@@ -243,7 +240,7 @@ func (c *Control) Run(ctx context.Context) error {
 		c.leadership.Run,
 		// Addresses, virtual routers and hooks.
 		c.Addresses.Run, c.Addresses.WatchHost, c.Addresses.WatchRepairs, c.takeovers.Run, c.conflicts.Run,
-		c.Routers.Run, c.Predecessors.Run, c.Fallback.Run,
+		c.Routers.Run, c.Fallback.Run,
 		c.routes.Run, c.attacher.Run, c.missing.Run, c.routed.Run,
 		// The clients' TCP connections.
 		c.Connections.Run, c.Tickler.Run,

@@ -25,10 +25,6 @@ const fenceRemovalReportedFor = 10 * time.Second
 // addRouters creates the components that run VRRP.
 func (c *Control) addRouters() {
 	o := c.options
-	c.Predecessors = vrrprouter.NewPredecessors(vrrprouter.PredecessorsOptions{
-		Self: c.core.Self, Clock: o.Clock, Replica: c.core.Raft, Query: o.QueryRouters,
-	})
-	c.Health.Observe(c.Predecessors.Observe)
 	c.Fallback = vrrprouter.NewFallback(vrrprouter.FallbackOptions{
 		Self:         c.core.Self,
 		Log:          o.Log,
@@ -46,7 +42,6 @@ func (c *Control) addRouters() {
 		Log:           o.Log,
 		Replica:       c.core.Raft,
 		Health:        c.Health,
-		Predecessors:  c.Predecessors,
 		Lease:         c.core.Lease,
 		Permits:       c.core.Gate.Permits,
 		HasAddress:    o.HasAddress,
@@ -77,7 +72,7 @@ func (c *Control) addHolder() {
 		RecordTakeovers: func(takeovers []serving.Takeover) { c.observer.Takeovers(takeovers) },
 		Triggers: []*loop.Topic{
 			c.core.Raft.Commits(), c.core.Lease.Changes(), c.core.GateChanged, c.core.Refreshed,
-			c.core.ProgressChanged.Later(), &c.Fallback.Changed, &c.Predecessors.Resumed,
+			c.core.ProgressChanged.Later(), &c.Fallback.Changed,
 		},
 		StatusChanged: &c.Outdated,
 	})
@@ -175,6 +170,7 @@ func (c *Control) addTickles() {
 func (c *Control) reportHolding(report *health.Report) {
 	routers := c.Routers.Status()
 	report.Routers = routers.Routers
+	report.NoOutsideMaster = routers.NoOutsideMaster
 	report.Sources = routers.Sources
 	report.OtherVRRP = routers.OtherProgram
 
@@ -208,7 +204,7 @@ func (c *Control) reportHolding(report *health.Report) {
 	})
 	report.GroupProblems = merge(routers.Obstacles, missing, held.Ineligible)
 	report.Refused = merge(held.Refused, attach.Refused)
-	report.Avoided = merge(c.avoidedWhileBooting(), held.Avoided, c.Drills.Avoided())
+	report.Avoided = merge(routers.Avoided, c.avoidedWhileBooting(), held.Avoided, c.Drills.Avoided())
 	for _, group := range slices.Sorted(maps.Keys(merge(report.Refused, held.Avoided))) {
 		if held.Groups[group] == 0 {
 			report.Untested = append(report.Untested, group)

@@ -5,7 +5,6 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/control/tickle"
-	"vipd/cluster/control/vrrprouter"
 	"vipd/cluster/core/state"
 )
 
@@ -21,19 +20,6 @@ func (m *Member) DrillHooksOn(ctx context.Context, n *state.Node, drill uint64) 
 	}
 	err = m.Calls.Call(ctx, n.Address, "drill-hooks", drill, &runs)
 	return runs, err
-}
-
-// routers tells a process that has just started which virtual routers were running.
-func (m *Member) routers(_ context.Context, asker state.Process) (map[string]vrrprouter.ReportedRouters, error) {
-	return m.Control.Predecessors.Reported(asker), nil
-}
-
-// routersOn calls routers on another member.
-func (m *Member) routersOn(
-	ctx context.Context, peer *state.Node, asker state.Process,
-) (routers map[string]vrrprouter.ReportedRouters, err error) {
-	err = m.Calls.Call(ctx, peer.Address, "routers", asker, &routers)
-	return routers, err
 }
 
 // sendConnections gives another host a list of this node's connections. A witness must not learn who the clients are.

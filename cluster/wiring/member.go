@@ -54,7 +54,6 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 		IsBooting:       o.IsBooting,
 		HasAddress:      o.Network.HasAddress,
 		Dial:            o.Dial,
-		QueryRouters:    m.routersOn,
 		RetestOn:        m.retestOn,
 		SendConnections: m.sendConnections,
 	})
@@ -73,7 +72,6 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 	m.chooseTiers()
 	m.ServeHosts("preflight", trust.HandleCall(m.Preflight))
 	m.ServeHosts("drill-hooks", trust.HandleCall(m.drillHooks))
-	m.ServeHosts("routers", trust.HandleCall(m.routers))
 	m.ServeHosts("retest", trust.HandleCall(m.Control.Checks.Retest))
 	m.ServeHosts("connections", trust.HandleCall(m.Control.Tickler.Receive))
 	if err := m.Start(m.Control.Receive); err != nil {

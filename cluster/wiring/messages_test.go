@@ -43,7 +43,6 @@ var messages = map[string]any{
 	"drill-hooks":     (*Member).drillHooks,
 	"log-state":       membership.LogState{},
 	"new":             membership.DiscoveryResponse{},
-	"routers":         (*Member).routers,
 	"connections":     (*tickle.Tickler).Receive,
 	"recovery-status": membership.RecoveryStatus{},
 	"token":           membership.TokenRequest{},
@@ -77,5 +76,6 @@ func TestMessagesOfFormerReleases(t *testing.T) {
 		}
 		now = append(now, describe(name, message)...)
 	}
-	frozen.Names(t, "messages.txt", now)
+	// A former release treats these as hints for its virtual routers, and waits for adverts if it gets none.
+	frozen.Names(t, "messages.txt", now, "routers.", "routers/response", "report.routers{}.w ")
 }

@@ -74,8 +74,9 @@ func Same(t *testing.T, name string, marker Marker, description []string) {
 	}
 }
 
-// Names checks that a list still has every name that was ever saved. `make keep` saves the new ones in a further file.
-func Names(t *testing.T, name string, now []string) {
+// Names checks that a list still has every name that was ever saved. `make keep` saves the new ones in a further file. Only
+// names that begin with one of the retired prefixes may be gone.
+func Names(t *testing.T, name string, now []string, retired ...string) {
 	t.Helper()
 	paths := fixtures(t, name)
 	unsaved := slices.Clone(now)
@@ -83,7 +84,9 @@ func Names(t *testing.T, name string, now []string) {
 		saved := linesOf(content(t, path))
 		unsaved = Missing(unsaved, saved)
 		for _, lost := range Missing(saved, now) {
-			t.Errorf("%q of %s is gone. Users and other nodes rely on it, so restore it; a new name can be added beside it", lost, path)
+			if !slices.ContainsFunc(retired, func(prefix string) bool { return strings.HasPrefix(lost, prefix) }) {
+				t.Errorf("%q of %s is gone. Users and other nodes rely on it, so restore it; a new name can be added beside it", lost, path)
+			}
 		}
 	}
 	if len(paths) == 0 || (isKeeping() && len(unsaved) > 0) {

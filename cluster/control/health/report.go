@@ -38,6 +38,8 @@ type Report struct {
 	Scripts map[string]string `json:"scripts,omitempty"`
 	// Routers has the node's virtual routers, by group.
 	Routers map[string]RouterStatus `json:"routers,omitempty"`
+	// NoOutsideMaster lists, sorted, the other groups for which the node knows that no router outside the cluster is MASTER.
+	NoOutsideMaster []string `json:"no_outside_master,omitempty"`
 
 	// Fitness. See [Report.Health] for the effect of these fields on placement.
 
@@ -151,7 +153,7 @@ type DegradedLink struct {
 
 // RouterStatus is the state of a group's virtual router.
 type RouterStatus struct {
-	Generation   uint64 `json:"n"` // of the group's assignment
+	Generation   uint64 `json:"n"` // of the group's assignment; earlier releases need it in a rolling upgrade
 	State        string `json:"s"`
 	WithoutLease bool   `json:"a,omitempty"` // it runs because of on_quorum_loss
 	// The remaining fields are omitted if there are too many routers for one datagram.
@@ -162,9 +164,7 @@ type RouterStatus struct {
 	Unsent   uint64            `json:"u,omitempty"`
 	Received uint64            `json:"i,omitempty"`
 	Dropped  map[string]uint64 `json:"d,omitempty"`
-	// TakeoverIn and Missing let the next holder's router continue the wait of a BACKUP, see vrrp.Wait.
-	TakeoverIn time.Duration `json:"w,omitempty"`
-	Missing    bool          `json:"x,omitempty"`
+	Missing  bool              `json:"x,omitempty"` // see [vrrp.Machine.MissesAdvert]
 }
 
 // IsMaster reports whether the virtual router is master.

@@ -59,6 +59,7 @@ func (r Report) withoutProgress() Report {
 	r.SpecIndex = 0
 	r.Holds = nil
 	r.Routers = nil
+	r.NoOutsideMaster = nil
 	r.ServiceFailures = nil
 	r.NeighborTests = nil
 	r.Paused = false

@@ -18,10 +18,9 @@ type Store struct {
 	ProbesChanged loop.Topic // a peer's failed probes have changed, and they may concern this node's groups
 	PeerStarted   loop.Topic // a peer has reported for the first time, or with a different incarnation
 
-	self      string
-	clock     platform.Clock
-	view      func() *state.State
-	observers []func(node string, report Report)
+	self  string
+	clock platform.Clock
+	view  func() *state.State
 
 	// mu is also taken by the goroutine that receives lease renewals, so nothing slow may run under it.
 	mu            sync.Mutex
@@ -48,12 +47,6 @@ func NewStore(self string, clock platform.Clock, view func() *state.State) *Stor
 		partial:       partialReports{},
 		formerProcess: map[string]string{},
 	}
-}
-
-// Observe has observe called with every report that is stored or repeated, including this node's own. observe must not
-// block. Call Observe before the first report arrives.
-func (s *Store) Observe(observe func(node string, report Report)) {
-	s.observers = append(s.observers, observe)
 }
 
 // Cluster returns the current state and reports. It is cheap.
@@ -87,14 +80,11 @@ func (s *Store) Receive(m promise.ReportMessage) {
 // refresh resets the age of a node's report if incarnation and seq identify the stored one. It reports whether they do.
 func (s *Store) refresh(node, incarnation string, seq uint64) bool {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	last, known := s.reports[node]
 	repeated := known && last.Incarnation == incarnation && last.seq == seq
 	if repeated {
 		s.set(node, seq, last.Report)
-	}
-	s.mu.Unlock()
-	if repeated {
-		s.observe(node, *last.Report)
 	}
 	return repeated
 }
@@ -106,7 +96,6 @@ func (s *Store) put(node string, seq uint64, report Report) bool {
 	if !stored {
 		return false
 	}
-	s.observe(node, report)
 	restarted := previous.Incarnation != report.Incarnation
 	if !restarted && report.isRoutine(previous, s.view().Voters.Index) {
 		return false
@@ -158,10 +147,4 @@ func (s *Store) set(node string, seq uint64, report *Report) {
 		s.isShared = false
 	}
 	s.reports[node] = received{Report: report, seq: seq, at: s.clock.Now()}
-}
-
-func (s *Store) observe(node string, report Report) {
-	for _, observe := range s.observers {
-		observe(node, report)
-	}
 }

@@ -40,8 +40,6 @@ const (
 type Lease interface {
 	// SinceLeaseExpiry returns how long ago the lease expired. The result is negative while the lease is valid.
 	SinceLeaseExpiry() time.Duration
-	// SinceLastRenewal returns how long ago another node last renewed its lease with this one.
-	SinceLastRenewal(node string) time.Duration
 }
 
 // Kernel is the part of [platform.Kernel] that virtual routers use.
@@ -53,14 +51,13 @@ type Kernel interface {
 
 // Options configure a [Manager].
 type Options struct {
-	Node         string // the name of this node
-	Clock        platform.Clock
-	Kernel       Kernel
-	Log          *slog.Logger
-	Replica      consensus.Replica
-	Health       *health.Store
-	Predecessors *Predecessors
-	Lease        Lease
+	Node    string // the name of this node
+	Clock   platform.Clock
+	Kernel  Kernel
+	Log     *slog.Logger
+	Replica consensus.Replica
+	Health  *health.Store
+	Lease   Lease
 	// Permits reports whether this host may serve an address now. It is called before every advert.
 	Permits func(address netip.Addr, withoutLease bool) bool
 	// HasAddress reports whether an address is configured on this host.
@@ -75,7 +72,7 @@ type Manager struct {
 	Changed loop.Topic
 
 	opts        Options
-	wake        chan struct{} // receives when a deadline may have moved
+	wake        chan struct{} // receives when a deadline may have moved, or a report has changed
 	readers     sync.WaitGroup
 	readLimit   *rate.Limiter  // shared by the readers, which take turns during a flood
 	mismatchLog rate.Sometimes // anyone can send adverts, so warnings about them are rate limited
@@ -84,28 +81,29 @@ type Manager struct {
 	routers      map[string]*router         // running routers, by group
 	stopped      []*router                  // stopped routers whose socket is still open
 	vmacs        map[string]vrrp.VirtualMAC // the virtual MAC interfaces that exist, by name
-	sources      map[network]netip.Addr     // cache for source
-	failures     map[string]failure         // by group
-	memberAdvert map[string]time.Time       // by group; see noteMaster
-	withoutVRRP  map[string]bool            // the groups that the last Sync served without a router
-	fallback     Priorities                 // nil unless the quorum-loss fallback is active
-	hostChanged  bool                       // interfaces or addresses have changed since the last Sync
-	prioritiesAt time.Time                  // when the priorities were last computed; zero forces an update
+	sources      map[network]*source
+	failures     map[string]failure // by group
+	posts        map[string]*post   // by group
+	withoutVRRP  map[string]bool    // the groups that the last Sync served without a router
+	fallback     Priorities         // nil unless the quorum-loss fallback is active
+	hostChanged  bool               // interfaces or addresses have changed since the last Sync
+	prioritiesAt time.Time          // when the priorities were last computed; zero forces an update
 	nextTick     time.Time
+	hasEnded     bool // Run has closed the sockets
 }
 
 // NewManager returns a Manager without routers.
 func NewManager(opts Options) *Manager {
 	return &Manager{
-		opts:         opts,
-		wake:         make(chan struct{}, 1),
-		readLimit:    rate.NewLimiter(advertRate, advertRate/10),
-		mismatchLog:  rate.Sometimes{Interval: 10 * time.Second},
-		routers:      map[string]*router{},
-		vmacs:        map[string]vrrp.VirtualMAC{},
-		sources:      map[network]netip.Addr{},
-		failures:     map[string]failure{},
-		memberAdvert: map[string]time.Time{},
+		opts:        opts,
+		wake:        loop.Subscribe(opts.Health.Changed.Later()),
+		readLimit:   rate.NewLimiter(advertRate, advertRate/10),
+		mismatchLog: rate.Sometimes{Interval: 10 * time.Second},
+		routers:     map[string]*router{},
+		vmacs:       map[string]vrrp.VirtualMAC{},
+		sources:     map[network]*source{},
+		failures:    map[string]failure{},
+		posts:       map[string]*post{},
 	}
 }
 
@@ -121,6 +119,10 @@ func (m *Manager) Run(ctx context.Context) error {
 	for _, r := range m.stopped {
 		r.conn.Close()
 	}
+	for _, p := range m.posts {
+		p.close()
+	}
+	m.hasEnded = true
 	m.mu.Unlock()
 
 	m.readers.Wait()
@@ -138,6 +140,10 @@ func (m *Manager) Sync(cluster health.Cluster, allocation state.Allocation, fall
 	defer m.mu.Unlock()
 	m.fallback = fallback
 	m.prioritiesAt = time.Time{}
+	if !m.hasEnded {
+		m.syncPosts(view)
+	}
+	m.updatePosts(cluster)
 
 	needsRouter := map[string]bool{}
 	for _, h := range allocation.Allowed {
@@ -158,7 +164,7 @@ func (m *Manager) Sync(cluster health.Cluster, allocation state.Allocation, fall
 			serve = append(serve, h)
 			continue
 		}
-		if m.routers[h.Group] == nil && !m.mayStart(h.Group, allocation) {
+		if m.routers[h.Group] == nil && !isComplete(h.Group, allocation) {
 			continue
 		}
 		r, err := m.ensureRouter(view, h, priorityOf)
@@ -190,7 +196,9 @@ func (m *Manager) HostChanged() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.hostChanged = true
-	clear(m.sources)
+	for _, s := range m.sources {
+		s.isStale = true
+	}
 	clear(m.failures)
 }
 
@@ -213,11 +221,13 @@ func (m *Manager) TakeAnnouncements() []string {
 func (m *Manager) tick() time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	cluster := m.opts.Health.Cluster()
 	if time.Since(m.prioritiesAt) >= loop.Tick/2 {
-		m.updatePriorities(m.opts.Health.Cluster())
+		m.updatePriorities(cluster)
 	}
 	// The loop below sees every new deadline, so its steps need not wake Run.
 	m.nextTick = time.Time{}
+	m.updatePosts(cluster)
 	next := time.Now().Add(loop.UntilTick())
 	for _, group := range slices.Sorted(maps.Keys(m.routers)) {
 		r := m.routers[group]
@@ -233,8 +243,13 @@ func (m *Manager) tick() time.Time {
 	return next
 }
 
-// listen opens a socket for a router, and delivers its packets until the socket is closed.
-func (m *Manager) listen(r *router, cfg vrrp.ConnConfig) (platform.VRRPSocket, error) {
+// listenFor opens a socket for a router.
+func (m *Manager) listenFor(r *router, cfg vrrp.ConnConfig) (platform.VRRPSocket, error) {
+	return m.listen(cfg, func(conn platform.VRRPSocket, p vrrp.Packet) bool { return m.deliver(r, conn, p) })
+}
+
+// listen opens a socket, and delivers its packets until it is closed.
+func (m *Manager) listen(cfg vrrp.ConnConfig, deliver func(platform.VRRPSocket, vrrp.Packet) (isCostly bool)) (platform.VRRPSocket, error) {
 	conn, err := m.opts.Kernel.OpenVRRPSocket(cfg)
 	if err != nil {
 		return nil, err
@@ -245,7 +260,7 @@ func (m *Manager) listen(r *router, cfg vrrp.ConnConfig) (platform.VRRPSocket, e
 			switch {
 			case err == nil:
 				weight := 1
-				if m.deliver(r, conn, packet) {
+				if deliver(conn, packet) {
 					weight = costlyAdvertWeight
 				}
 				now := time.Now()
@@ -275,9 +290,6 @@ func (m *Manager) deliver(r *router, conn platform.VRRPSocket, p vrrp.Packet) (a
 	}
 	rank := m.rank(m.opts.Health.Cluster(), r, p)
 	actions := m.step(r, vrrp.Received{Packet: p, Rank: rank})
-	if r.machine.Master() == p.Src {
-		m.noteMaster(r.group, rank)
-	}
 	if r.countReceived(p, actions) {
 		m.mismatchLog.Do(func() {
 			m.opts.Log.Warn("an external VRRP router has different settings",
@@ -290,6 +302,11 @@ func (m *Manager) deliver(r *router, conn platform.VRRPSocket, p vrrp.Packet) (a
 // step passes an event to a router and executes the resulting actions. The caller holds mu.
 func (m *Manager) step(r *router, event vrrp.Event) []vrrp.Action {
 	before := r.machine.State()
+	if before == vrrp.Master && m.routers[r.group] == r && m.hasOverslept(r) {
+		m.startOver(r)
+		return nil
+	}
+	r.steppedAt = m.awakeTime()
 	actions := r.machine.Step(time.Now(), event)
 	after := r.machine.State()
 	if after == vrrp.Master {
@@ -312,7 +329,7 @@ func (m *Manager) step(r *router, event vrrp.Event) []vrrp.Action {
 			m.opts.StatusChanged.Notify()
 		}
 	}
-	if missing := r.machine.Wait(time.Now()).Missing; missing != r.advertMissing {
+	if missing := r.machine.MissesAdvert(time.Now()); missing != r.advertMissing {
 		r.advertMissing = missing
 		m.opts.StatusChanged.Notify()
 	}

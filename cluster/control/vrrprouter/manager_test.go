@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"vipd/cluster/control/health"
@@ -22,18 +21,14 @@ type scene struct {
 	*Manager
 	platform.Clock // for the methods that no test calls
 	now            promise.Instant
-	expiredFor     time.Duration            // negative while the lease is valid
-	lastRenewal    map[string]time.Duration // by node; an hour ago by default
+	expiredFor     time.Duration // negative while the lease is valid
 	receive        func(node string, report health.Report)
 }
 
 func newScene(t *testing.T, view *state.State) *scene {
 	s := &scene{now: promise.Instant(time.Hour)}
-	self := state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"}
 	replica := clustertest.ReplicaOf(view)
 	reports := health.NewStore("a", s, replica.View)
-	predecessors := NewPredecessors(PredecessorsOptions{Self: self, Clock: s, Replica: replica})
-	reports.Observe(predecessors.Observe)
 	s.receive = func(node string, report health.Report) { parttest.Deliver(t, reports, node, report) }
 	s.Manager = NewManager(Options{
 		Node:          "a",
@@ -42,7 +37,6 @@ func newScene(t *testing.T, view *state.State) *scene {
 		Log:           clustertest.Quiet(),
 		Replica:       replica,
 		Health:        reports,
-		Predecessors:  predecessors,
 		Lease:         s,
 		Permits:       func(netip.Addr, bool) bool { return false },
 		StatusChanged: new(loop.Topic),
@@ -51,171 +45,18 @@ func newScene(t *testing.T, view *state.State) *scene {
 }
 
 func (s *scene) Now() promise.Instant            { return s.now }
+func (s *scene) Suspended() time.Duration        { return 0 }
 func (s *scene) SinceLeaseExpiry() time.Duration { return s.expiredFor }
-
-func (s *scene) SinceLastRenewal(node string) time.Duration {
-	if d, ok := s.lastRenewal[node]; ok {
-		return d
-	}
-	return time.Hour
-}
-
-func reportOf(generation uint64, state vrrp.State) health.Report {
-	return health.Report{Routers: map[string]health.RouterStatus{"web": {Generation: generation, State: state.String()}}}
-}
-
-// A router starts as MASTER only if its predecessor was MASTER a moment ago.
-func TestSuccessorInheritsMaster(t *testing.T) {
-	type received struct {
-		node   string
-		report health.Report
-	}
-	master := reportOf(4, vrrp.Master)
-	backup := reportOf(4, vrrp.Backup)
-	gone := health.Report{}
-	for _, tt := range []struct {
-		name       string
-		reports    []received
-		age        time.Duration // of the reports
-		masterDown time.Duration
-		want       bool
-	}{
-		{"no report", nil, 0, time.Hour, false},
-		{"MASTER", []received{{"alive", master}}, 0, time.Second, true},
-		{"BACKUP", []received{{"alive", backup}}, 0, time.Second, false},
-		{"failed just now", []received{{"failed", master}}, time.Minute, 500 * time.Millisecond, true},
-		{"failed before the peers timed out", []received{{"failed", master}}, time.Minute, 200 * time.Millisecond, false},
-		{"released just now", []received{{"alive", master}, {"alive", gone}}, 0, time.Second, true},
-		{"released long ago", []received{{"alive", master}, {"alive", gone}}, time.Minute, time.Second, false},
-		{"another node has no router", []received{{"learner", master}, {"alive", gone}}, 0, time.Second, true},
-		{
-			"a later holder was BACKUP", []received{{"alive", master}, {"failed", reportOf(5, vrrp.Backup)}}, 0,
-			time.Second, false,
-		},
-		{
-			"a late report of an earlier holder", []received{{"alive", reportOf(5, vrrp.Master)}, {"failed", backup}}, 0,
-			time.Second, true,
-		},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			s := newScene(t, clustertest.ClusterOf(t, "a"))
-			s.lastRenewal = map[string]time.Duration{"alive": 0, "failed": 300 * time.Millisecond}
-			for _, h := range tt.reports {
-				s.receive(h.node, h.report)
-			}
-			s.now = s.now.Add(tt.age)
-			_, inherits := s.startWithLease("web", tt.masterDown).(vrrp.Inherit)
-			clustertest.Diff(t, "inherits", tt.want, inherits)
-		})
-	}
-}
-
-// A new process learns from a peer whether the cluster had the MASTER a moment ago, on this host or another.
-func TestNewProcessInheritsMaster(t *testing.T) {
-	for _, holder := range []string{"a", "b"} {
-		peer := newScene(t, state.New())
-		peer.receive(holder, reportOf(1, vrrp.Master))
-		for age, want := range map[time.Duration]vrrp.Event{time.Second: vrrp.Inherit{}, time.Minute: vrrp.Start{}} {
-			s := newScene(t, state.New())
-			clustertest.Diff(t, "may start before a peer has responded", false, s.mayStart("web", state.Allocation{}))
-			known := peer.opts.Predecessors.Reported(state.Process{Node: "a", Incarnation: "next"})
-			routers := known[holder]
-			routers.Age += age
-			known[holder] = routers
-			s.receive("a", health.Report{})
-			s.opts.Predecessors.Resume(known)
-			clustertest.Diff(t, "MASTER on "+holder+" "+age.String()+" ago", want, s.startWithLease("web", 3*time.Second))
-		}
-	}
-}
-
-// A host that boots has heard no advert from the node that has served in the fallback. It learns of that MASTER from a report or
-// from the response to its query, which also has its own former router.
-func TestNewProcessInheritsFromFallbackMaster(t *testing.T) {
-	standIn := health.Report{Routers: map[string]health.RouterStatus{
-		"web": {Generation: 1, State: vrrp.Master.String(), WithoutLease: true},
-	}}
-	for _, hasReported := range []bool{false, true} {
-		s := newScene(t, state.New())
-		if hasReported {
-			s.receive("b", standIn)
-		}
-		s.opts.Predecessors.Resume(map[string]ReportedRouters{
-			"a": {Routers: reportOf(1, vrrp.Master).Routers, Age: time.Minute},
-			"b": {Routers: standIn.Routers},
-		})
-		clustertest.Diff(t, "start", vrrp.Event(vrrp.Inherit{}), s.startWithLease("web", 3*time.Second))
-	}
-}
-
-// A partitioned node becomes MASTER in the fallback while the holder still has its lease. The next router continues from the
-// holder's state, not from that node's.
-func TestFallbackMasterDoesNotOverruleTheHolder(t *testing.T) {
-	s := newScene(t, state.New())
-	s.receive("holder", reportOf(1, vrrp.Backup))
-	s.receive("cut-off", health.Report{Routers: map[string]health.RouterStatus{
-		"web": {Generation: 1, State: vrrp.Master.String(), WithoutLease: true},
-	}})
-	clustertest.Diff(t, "start", vrrp.Event(vrrp.Start{}), s.startWithLease("web", 3*time.Second))
-}
 
 // When quorum returns, the voters may grant a group to another node than the one that VRRP chose in the fallback.
 func TestLeaseHolderSucceedsFallbackMaster(t *testing.T) {
-	member := netip.MustParseAddr("10.0.0.2")
-	external := netip.MustParseAddr("10.0.0.9")
-	g := clustertest.Group("web", "10.0.0.100/24")
-	g.VRRP = &state.VRRP{RouterID: 7, Version: 3, AdvertInt: time.Second}
-	setUp := func(t *testing.T, withoutLease bool) (s *scene, r *router, advertFrom func(netip.Addr)) {
-		s = newScene(t, clustertest.ClusterOf(t, "a", "b"))
-		s.receive("b", health.Report{Sources: []netip.Addr{member}})
-		r = &router{
-			group:        "web",
-			machine:      vrrp.NewMachine(configOf(&g, netip.MustParseAddr("10.0.0.1"), 100)),
-			fallsBack:    true,
-			withoutLease: withoutLease,
-		}
-		s.routers["web"] = r
-		s.step(r, vrrp.Start{})
-		return s, r, func(source netip.Addr) {
-			advert := vrrp.NewMachine(configOf(&g, source, 100)).Adverts(100)[0]
-			s.deliver(r, nil, vrrp.Packet{Src: source, Dst: advert.Dst, TTL: 255, Payload: advert.Payload})
-		}
-	}
-	for name, tt := range map[string]struct {
-		masters []netip.Addr
-		want    bool
-	}{
-		"no master":                     {nil, false},
-		"a member":                      {[]netip.Addr{member}, true},
-		"an external router":            {[]netip.Addr{external}, false},
-		"an external router afterwards": {[]netip.Addr{member, external}, false},
-	} {
-		t.Run("adverts before the lease: "+name, func(t *testing.T) {
-			s, _, advertFrom := setUp(t, true)
-			for _, master := range tt.masters {
-				advertFrom(master)
-			}
-			_, inherits := s.startWithLease("web", time.Hour).(vrrp.Inherit)
-			clustertest.Diff(t, "inherits", tt.want, inherits)
-		})
-	}
-	t.Run("first advert after the lease", func(t *testing.T) {
-		_, r, advertFrom := setUp(t, false)
-		advertFrom(member)
-		clustertest.Diff(t, "state", vrrp.Master, r.machine.State())
-	})
-}
-
-func TestSuccessorContinuesTheMasterDownTimer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newScene(t, state.New())
-		backup := health.RouterStatus{State: vrrp.Backup.String(), TakeoverIn: 3 * time.Second, Missing: true}
-		s.receive("b", health.Report{Routers: map[string]health.RouterStatus{"web": backup}})
-		want := vrrp.Start{Wait: vrrp.Wait{Until: time.Now().Add(3 * time.Second), Missing: true}}
-		time.Sleep(time.Second)
-		clustertest.Diff(t, "a second later", vrrp.Event(want), s.startWithLease("web", time.Minute))
-		clustertest.Diff(t, "too long afterwards", vrrp.Event(vrrp.Start{}), s.startWithLease("web", 0))
-	})
+	s := newScene(t, clustertest.ClusterOf(t, "a", "b"))
+	s.receive("b", health.Report{Sources: []netip.Addr{memberSource}})
+	r := &router{group: "web", machine: vrrp.NewMachine(configFrom(ownSource)), fallsBack: true}
+	s.routers["web"] = r
+	s.step(r, vrrp.Start{})
+	s.deliver(r, nil, advertFrom(memberSource, 100))
+	clustertest.Diff(t, "state", vrrp.Master, r.machine.State())
 }
 
 // A MASTER sends priority 0 if, as far as it knows, no node of the cluster succeeds it.
@@ -344,5 +185,25 @@ func TestVirtualMACNames(t *testing.T) {
 	for group, want := range map[string]string{"eth0": "inside", "eth1": "vrrp.7", "eth2": "vrrp.7.2"} {
 		placed := OnVirtualMACs(view, []state.Holding{{Group: group, Addresses: view.Groups[group].Addresses}})
 		clustertest.Diff(t, "interface of "+group, want, placed[0].Addresses[0].Interface)
+	}
+}
+
+// An outside router whose adverts are accepted may still not work with this one.
+func TestMismatchOfAnAcceptedAdvert(t *testing.T) {
+	for key, change := range map[string]func(*vrrp.Config){
+		"`v3_checksum_as_v2`": func(c *vrrp.Config) { c.ChecksumAsV2 = true },
+		"`advert_int`":        func(c *vrrp.Config) { c.Interval = 15 * time.Second },
+	} {
+		s := newScene(t, clustertest.ClusterOf(t, "a"))
+		r := &router{group: "web", machine: vrrp.NewMachine(configFrom(ownSource))}
+		s.routers["web"] = r
+		s.step(r, vrrp.Start{})
+		peer := configFrom(outsideSource)
+		change(&peer)
+		advert := vrrp.NewMachine(peer).Adverts(200)[0]
+		s.deliver(r, nil, vrrp.Packet{Src: outsideSource, Dst: advert.Dst, TTL: vrrp.TTL, Payload: advert.Payload})
+		if got := s.mismatches(); len(got) != 1 || !strings.Contains(got[0].Detail, key) || !strings.Contains(got[0].Detail, "10.0.0.9") {
+			t.Errorf("the conditions are %v, want one that names the router and %s", got, key)
+		}
 	}
 }

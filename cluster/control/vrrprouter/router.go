@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/platform"
 	"vipd/vrrp"
@@ -28,9 +29,10 @@ type router struct {
 	vmacConn platform.VRRPSocket // on the virtual MAC interface; nil with unicast
 	vmacErr  error               // why the virtual MAC interface could not be created
 
+	steppedAt         promise.Instant // see [Manager.awakeTime]
 	stateSince        time.Time
 	serveAt           time.Time // when a new MASTER may serve its addresses; zero means now
-	advertMissing     bool      // see [vrrp.Wait]
+	advertMissing     bool      // see [vrrp.Machine.MissesAdvert]
 	needsAnnouncement bool
 	announcedAt       time.Time // when needsAnnouncement was last set
 	mustResign        bool      // the router was stopped as MASTER
@@ -122,7 +124,7 @@ func (r *router) challenged() bool {
 	return time.Since(r.challenger.lastAdvert) < (masterDownIntervals+1)*r.machine.Config().Interval
 }
 
-// briefStatus returns what a successor needs at least.
+// briefStatus returns what the other nodes need at least.
 func (r *router) briefStatus() health.RouterStatus {
 	return health.RouterStatus{Generation: r.generation, State: r.machine.State().String(), WithoutLease: r.withoutLease}
 }
@@ -136,10 +138,7 @@ func (r *router) status() health.RouterStatus {
 	s.Unsent = r.sendErrors
 	s.Received = r.received
 	s.Dropped = maps.Clone(r.dropped)
-	if wait := r.machine.Wait(time.Now()); wait != (vrrp.Wait{}) {
-		s.TakeoverIn = time.Until(wait.Until)
-		s.Missing = wait.Missing
-	}
+	s.Missing = r.machine.MissesAdvert(time.Now())
 	return s
 }
 
@@ -182,6 +181,7 @@ type mismatch struct {
 var keyOfReason = map[vrrp.Reason]string{
 	vrrp.AddressMismatch:  "addresses` or `excluded",
 	vrrp.IntervalMismatch: "advert_int",
+	vrrp.ChecksumMismatch: "v3_checksum_as_v2",
 	vrrp.BadVersion:       "version",
 	vrrp.BadAuthType:      "auth_pass",
 	vrrp.AuthMismatch:     "auth_pass",

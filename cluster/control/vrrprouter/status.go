@@ -37,7 +37,11 @@ type Status struct {
 	OtherProgram bool
 	// Obstacles explains, by group, why this node cannot run the router. It includes groups that the node does not
 	// hold, so that placement avoids the node.
-	Obstacles  map[string]string
+	Obstacles map[string]string
+	// NoOutsideMaster is [health.Report.NoOutsideMaster].
+	NoOutsideMaster []string
+	// Avoided explains, by group, why a move to this node would have to wait for adverts.
+	Avoided    map[string]string
 	Conditions []condition.Condition
 }
 
@@ -47,7 +51,8 @@ func (m *Manager) Status() Status {
 	view := cluster.State
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := Status{Routers: m.routerStatus(), Sources: m.ownAddresses(view), Conditions: m.mismatches()}
+	s := Status{Routers: m.routerStatus(), Sources: m.ownAddresses(view), Avoided: map[string]string{}, Conditions: m.mismatches()}
+	m.addPosts(&s, view)
 	if len(s.Sources) > 0 {
 		var err error
 		s.OtherProgram, err = m.opts.Kernel.RunsOtherVRRP()

@@ -1,16 +1,17 @@
 package vrrprouter
 
-// This file starts and stops routers. When a group moves within the cluster, the new node's router continues from
-// the state of the old one, so that the routers outside notice nothing.
+// This file starts and stops routers. When a group moves within the cluster, the new node's router starts from
+// what its lookout knows, so that the routers outside notice nothing.
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
 	"vipd/cluster/control/health"
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
 	"vipd/vrrp"
 )
 
@@ -18,12 +19,9 @@ import (
 // section 6.1).
 const masterDownIntervals = 3
 
-// mayStart reports whether a router can be started for a group.
-func (m *Manager) mayStart(group string, allocation state.Allocation) bool {
-	// While some addresses are not granted yet, the previous holder's router may still be running.
-	incomplete := slices.ContainsFunc(allocation.Waiting, func(h state.Holding) bool { return h.Group == group })
-	// After a restart, this node first has to learn from a peer which routers were running.
-	return !incomplete && m.opts.Predecessors.hasResumed()
+// isComplete reports whether all addresses of a group are granted. Until then, the previous holder's router may still be running.
+func isComplete(group string, allocation state.Allocation) bool {
+	return !slices.ContainsFunc(allocation.Waiting, func(h state.Holding) bool { return h.Group == group })
 }
 
 // ensureRouter returns the router of a group. It starts one if there is none, or if anything but the priority has
@@ -31,13 +29,12 @@ func (m *Manager) mayStart(group string, allocation state.Allocation) bool {
 func (m *Manager) ensureRouter(view *state.State, h state.Holding, priorityOf priorityFunc) (*router, error) {
 	g := view.Groups[h.Group]
 	old := m.routers[h.Group]
-	masterDown := masterDownIntervals * g.VRRP.AdvertInt
 	source, err := m.source(view, networkOf(g))
 	if err == nil && old != nil && m.isReusable(old, view, g, source) {
 		old.generation = h.Generation
 		old.fallsBack = g.FallsBack()
 		if old.withoutLease && m.fallback == nil {
-			m.step(old, m.startWithLease(g.Name, masterDown))
+			m.step(old, m.startEvent(g.Name))
 			// Another node may have served the group meanwhile, and stopped before this router received its advert.
 			old.needsAnnouncement = true
 		}
@@ -52,10 +49,8 @@ func (m *Manager) ensureRouter(view *state.State, h state.Holding, priorityOf pr
 	case m.fallback == nil && m.servesWithoutVRRP(g):
 		// VRRP has just been enabled. Starting as BACKUP would remove the addresses for a master-down interval.
 		start = vrrp.Inherit{}
-	case m.fallback == nil:
-		start = m.startWithLease(g.Name, masterDown)
 	default:
-		start = m.startWithoutLease(g.Name, masterDown)
+		start = m.startEvent(g.Name)
 	}
 	if old != nil {
 		m.abort(h.Group)
@@ -75,7 +70,7 @@ func (m *Manager) ensureRouter(view *state.State, h state.Holding, priorityOf pr
 		fallsBack:    g.FallsBack(),
 		dropped:      map[string]uint64{},
 	}
-	r.conn, err = m.listen(r, vrrp.ConnConfig{Interface: g.Interface, VRID: g.VRRP.RouterID, Source: source})
+	r.conn, err = m.listenFor(r, vrrp.ConnConfig{Interface: g.Interface, VRID: g.VRRP.RouterID, Source: source})
 	if err != nil {
 		return nil, err
 	}
@@ -101,50 +96,37 @@ func (m *Manager) isReusable(r *router, view *state.State, g *state.Group, sourc
 	return r.matches(configOf(g, source, 0), networkOf(g), virtualMACOf(view, g))
 }
 
-// startWithLease returns the event that starts a router on a node with a lease. The router continues from the state
-// of its predecessor if that was running less than masterDown ago, because no peer can have taken over since.
-func (m *Manager) startWithLease(group string, masterDown time.Duration) vrrp.Event {
-	if time.Since(m.memberAdvert[group]) < masterDown {
-		return vrrp.Inherit{}
-	}
-	last, known := m.opts.Predecessors.of(group)
-	if !known {
+// startEvent returns the event that starts a group's router. The caller holds mu.
+func (m *Manager) startEvent(group string) vrrp.Event {
+	switch p := m.posts[group]; {
+	case p == nil:
 		return vrrp.Start{}
-	}
-	age := m.opts.Clock.Now().Sub(last.at)
-	if !last.ended {
-		// The router kept running for as long as its node renewed its lease.
-		age = min(age, m.opts.Lease.SinceLastRenewal(last.node))
-	}
-	if age >= masterDown {
-		return vrrp.Start{}
-	}
-	return last.next
-}
-
-// noteMaster records the rank of the MASTER whose advert a router has just received. If that is another member in the
-// fallback, it stops without priority 0 when quorum returns, so the node that gets the lease has to continue as MASTER.
-// The caller holds mu.
-func (m *Manager) noteMaster(group string, rank vrrp.Rank) {
-	if rank == vrrp.Senior {
-		m.memberAdvert[group] = time.Now()
-	} else {
-		delete(m.memberAdvert, group)
+	case m.fallback != nil:
+		return p.startWithoutLease(time.Now())
+	default:
+		return p.start(time.Now())
 	}
 }
 
-// startWithoutLease returns the event that starts a router in the quorum-loss fallback. If another node held the group
-// until a moment ago, its last renewal counts as an advert, so the takeover is as fast as keepalived's.
-func (m *Manager) startWithoutLease(group string, masterDown time.Duration) vrrp.Event {
-	last, known := m.opts.Predecessors.of(group)
-	if !known || last.node == m.opts.Node {
-		return vrrp.Start{}
+// awakeTime returns an instant that also advances while the machine is suspended.
+func (m *Manager) awakeTime() promise.Instant {
+	return m.opts.Clock.Now().Add(m.opts.Clock.Suspended())
+}
+
+// hasOverslept reports whether this process has stood still for so long that a router's lease has ended, and another router is
+// probably MASTER. Every router is stepped at least once per tick.
+func (m *Manager) hasOverslept(r *router) bool {
+	limit := max(masterDownIntervals*r.machine.Config().Interval, loop.Tick+m.opts.Replica.View().Profile.Lease)
+	return m.awakeTime().Sub(r.steppedAt) > limit
+}
+
+// startOver stops a MASTER that has overslept. Its next advert would make the new master yield, just before this node notices that
+// it may not serve. The caller holds mu.
+func (m *Manager) startOver(r *router) {
+	m.abort(r.group)
+	if p := m.posts[r.group]; p != nil {
+		p.lookout = newLookout(p.backup.Config(), time.Now())
 	}
-	remaining := masterDown - m.opts.Lease.SinceLastRenewal(last.node)
-	if remaining <= 0 {
-		return vrrp.Start{}
-	}
-	return vrrp.Start{Wait: vrrp.Wait{Until: time.Now().Add(remaining)}}
 }
 
 // stop stops a group's router. If it was MASTER and has no successor, finishStopped sends priority 0 on its behalf.
@@ -208,19 +190,4 @@ func (m *Manager) hasSuccessor(cluster health.Cluster, r *router) bool {
 	}
 	staysUp := func(node string) bool { return node != "" && !cluster.Report(node).Stopping }
 	return staysUp(a.Holder) || slices.ContainsFunc(a.Next, staysUp)
-}
-
-// source returns the source address of adverts on a network, which is never a virtual IP. The result is cached until
-// the host's interfaces or addresses change. The caller holds mu.
-func (m *Manager) source(view *state.State, on network) (netip.Addr, error) {
-	if source, cached := m.sources[on]; cached {
-		return source, nil
-	}
-	virtualIPs := slices.Collect(maps.Keys(view.Catalog().ByAddress))
-	source, err := m.opts.Kernel.VRRPSource(on.link, on.ipv6, virtualIPs)
-	if err != nil {
-		return netip.Addr{}, err
-	}
-	m.sources[on] = source
-	return source, nil
 }

@@ -76,7 +76,7 @@ func (m *Manager) createVirtualMAC(r *router) error {
 		return nil
 	}
 	var err error
-	r.vmacConn, err = m.listen(r, vrrp.ConnConfig{Interface: name, VRID: cfg.VRID, Source: cfg.Source, Borrowed: true})
+	r.vmacConn, err = m.listenFor(r, vrrp.ConnConfig{Interface: name, VRID: cfg.VRID, Source: cfg.Source, Borrowed: true})
 	return err
 }
 

@@ -46,6 +46,9 @@ var everydaySetups = []everydaySetup{
 	{name: "outside check", Setup: withWitness(serviceNetwork, web("checks: [gateway]"))},
 	{name: "hooks", Setup: withWitness(serviceNetwork, web("checks: [http]", "prepare: /prepare", "release: /release"))},
 	{name: "vrrp section", Setup: withWitness(serviceNetwork, web("checks: [http]", "vrrp: {virtual_router_id: 51}"))},
+	{name: "vrrp section, wan", Setup: withWitness(serviceNetwork, web("vrrp: {virtual_router_id: 51}")), profile: &state.WAN},
+	{name: "vrrp section, short adverts", Setup: withWitness(serviceNetwork,
+		web("vrrp: {virtual_router_id: 51, version: 3, advert_int: 200ms}"))},
 	{name: "fast", Setup: withWitness(serviceNetwork, web("checks: [http]")), profile: &state.Fast},
 	{name: "wan", Setup: withWitness(serviceNetwork, web("checks: [http]")), profile: &state.WAN},
 }

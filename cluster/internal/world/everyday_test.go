@@ -102,6 +102,14 @@ func playPairs(t *testing.T, seeds []uint64) {
 		second := draw(random, slices.DeleteFunc(setup.strikes(), first.rulesOut))
 		first.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, first.lasts})
 		second.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, second.lasts, time.Minute})
+		if first.name == pathCut.name && first.lasts < time.Second {
+			first.row = failover // Nobody can know of the cut yet, so a handover may count on the path.
+		}
+		for _, s := range []*strike{&first, &second} {
+			if s.name == fullDisk.name {
+				s.row = comeback // The other event may leave no host that could serve during the restart.
+			}
+		}
 		trial{setup, []strike{first, second}}.play(t, seed)
 	}
 }
@@ -113,7 +121,9 @@ func (s strike) rulesOut(next strike) bool {
 		return s.isCommand || slices.ContainsFunc(hostEvents, func(e everydayEvent) bool { return e.name == s.name })
 	}
 	node := func(s strike) string { return strings.TrimPrefix(string(s.victim), "leading ") }
-	return next.isCommand || (hitsMachine(s) && hitsMachine(next) && node(s) == node(next))
+	// The hosts of a split pair both serve, and one whose service fails cannot know that the other's works.
+	isUndecidable := (s.name == splitPair.name && next.row == failedCheck) || (s.row == failedCheck && next.name == splitPair.name)
+	return next.isCommand || isUndecidable || (hitsMachine(s) && hitsMachine(next) && node(s) == node(next))
 }
 
 func draw[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }

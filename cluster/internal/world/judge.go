@@ -40,6 +40,7 @@ type terms struct {
 	check            time.Duration // the longest interval times fall, plus the timeout
 	probe            time.Duration // the interval at which an address is probed
 	prepare, release time.Duration // how long the scripts take
+	masterDown       time.Duration // how long a virtual router listens for a master outside the cluster
 }
 
 // keepalivedFailover is how long keepalived takes to replace a silent master by default.
@@ -57,7 +58,7 @@ func downtimes(t terms) map[row]time.Duration {
 		deadPort:     keepalivedFailover + handover,
 		filteredPort: t.probe + 4*time.Second + handover,
 		fallback:     t.lease + keepalivedFailover + t.prepare,
-		comeback:     t.lease + 4*time.Second + t.check + t.prepare,
+		comeback:     t.lease + 4*time.Second + max(t.check, t.masterDown) + t.prepare,
 	}
 }
 
@@ -80,6 +81,9 @@ func (t *terms) include(g *state.Group, checks map[string]*state.Check) {
 	for _, use := range g.Checks {
 		c := checks[use.Name]
 		t.check = max(t.check, time.Duration(c.Fall)*c.Interval+c.Timeout)
+	}
+	if g.VRRP != nil {
+		t.masterDown = keepalivedFailover
 	}
 	if g.Prepare != nil {
 		t.prepare = prepareTime

@@ -11,22 +11,9 @@ type knownFailure struct {
 	defect    string
 	trial     string // a regular expression for the names of the trials that show the defect
 	complaint string // a regular expression for what the judge says in them
-
-	isRare bool // the single events need not show it
 }
 
 var knownFailures = []knownFailure{
-	{
-		defect:    "A vrrp section delays the move back to a host that was cut off",
-		trial:     `^vrrp section.*holder: (UDP blocked|eth0|machine)`,
-		complaint: `was down for [345]\.[0-9]+s, (want at most|but the history has [0-9])`,
-	},
-	{
-		defect:    "A restarted holder's virtual router waits for a master that cannot exist",
-		trial:     `^router pair without a link.*TCP blocked.*holder: daemon crashes`,
-		complaint: `was down for 5\.[0-9]+s, want at most`,
-		isRare:    true,
-	},
 	{
 		defect:    "A group depends on the cluster's network although it uses another one",
 		trial:     `mgmt0|^two networks.*eth0`,
@@ -54,10 +41,10 @@ func (w *World) complain(tr trial, complaints []string) {
 	}
 }
 
-// checkKnownFailuresRemain fails if the list has an entry that no single event has needed, although one should.
+// checkKnownFailuresRemain fails if the list has an entry that no single event has needed.
 func checkKnownFailuresRemain(t *testing.T) {
 	for _, k := range knownFailures {
-		if !failuresSeen[k.defect] && !k.isRare {
+		if !failuresSeen[k.defect] {
 			t.Errorf("no trial shows this failure any more, so delete it from the list: %s", k.defect)
 		}
 	}
