@@ -172,7 +172,28 @@ func TestSwitchPortForwardingDelay(t *testing.T) {
 	w.checkDowntime(web6, at, failoverLimit)
 }
 
-// IPv6 is disabled for a moment, first on the holder and then on all nodes, as by a VPN client. A node that can have
+// NetworkManager turns IPv6 off and on when it reapplies a connection. That is no reason to move a group.
+func TestIPv6Blinks(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 3)
+	s.apply(web)
+	n := s.holder("web")
+	const blink = `sysctl -qw net.ipv6.conf.eth0.disable_ipv6=1; sleep .2; sysctl -qw net.ipv6.conf.eth0.disable_ipv6=0`
+	for range 12 { // No successor claims a new address during its first lease.
+		s.Must(n.Host.Command(s.Wait(), "sh", "-ec", blink).Run())
+		s.Await(n.Name+" has the IPv6 address again", func(context.Context) error {
+			if holder := s.holder("web"); holder != n {
+				t.Fatalf("the group has moved to %s", holder)
+			}
+			if !s.hasAddress(n, web6) {
+				return errors.New("it is missing")
+			}
+			return nil
+		})
+	}
+}
+
+// IPv6 is disabled for a while, first on the holder and then on all nodes, as by a VPN client. A node that can have
 // all addresses of a group is preferred. If there is none, half of the group is better than nothing.
 func TestIPv6Disabled(t *testing.T) {
 	t.Parallel()

@@ -66,6 +66,7 @@ type Reporter struct {
 	last       promise.ReportMessage
 	repeatAt   time.Time // the next tick
 	flaps      placement.Flaps
+	ipv6       ipv6Switches
 	blackholes blackholes
 	probeGaps  probeGaps
 	conditions probeConditions
@@ -220,7 +221,7 @@ func (r *Reporter) addInterfaces(report *Report, used map[string][]netip.Addr) e
 		if report.Interfaces[name] != "" {
 			continue
 		}
-		if !link.IPv6 && slices.ContainsFunc(used[name], netip.Addr.Is6) {
+		if r.ipv6.isOff(name, link.IPv6, time.Now()) && slices.ContainsFunc(used[name], netip.Addr.Is6) {
 			report.NoIPv6 = append(report.NoIPv6, name)
 		}
 

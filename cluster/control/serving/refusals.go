@@ -3,6 +3,7 @@ package serving
 import (
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"vipd/cluster/control/health"
@@ -37,8 +38,8 @@ func (r *Reconciler) recordRefusals(served []state.Holding, outcome vip.Outcome)
 	}
 }
 
-// refusedGroups describes, by group, an address that the kernel refused. It ignores missing interfaces: the health
-// report covers those, and recovers as soon as the interface is back.
+// refusedGroups describes, by group, an address that the kernel refused. It ignores interfaces that are missing or
+// have IPv6 off: the health report covers those, and recovers as soon as they do.
 func refusedGroups(served []state.Holding, outcome vip.Outcome) map[string]string {
 	if len(outcome.Failed) == 0 {
 		return nil
@@ -51,7 +52,8 @@ func refusedGroups(served []state.Holding, outcome vip.Outcome) map[string]strin
 	}
 	problems := map[string]string{}
 	for _, f := range outcome.Failed {
-		if group, ok := groupOf[f.Address.ID()]; ok && !errors.Is(f.Err, vip.ErrNoInterface) {
+		hasNoIPv6 := f.Address.Prefix.Addr().Is6() && errors.Is(f.Err, syscall.EACCES)
+		if group, ok := groupOf[f.Address.ID()]; ok && !errors.Is(f.Err, vip.ErrNoInterface) && !hasNoIPv6 {
 			problems[group] = fmt.Sprintf("%s on %s: %v", f.Address.Prefix.Addr(), f.Address.Interface, f.Err)
 		}
 	}
