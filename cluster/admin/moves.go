@@ -36,8 +36,18 @@ func (h handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progr
 	if err != nil {
 		return api.GroupStatus{}, err
 	}
+	var down []string
+	if view := h.Replica.View(); view.Groups[r.Group] != nil && len(view.ServiceChecks(view.Groups[r.Group])) > 0 {
+		if down, err = h.awaitServed(ctx, []string{r.Group}, progress); err != nil {
+			return api.GroupStatus{}, err
+		}
+	}
 	status, err := h.explain(r.Group)
-	if err == nil && status.Assigned != r.Node {
+	switch {
+	case err != nil:
+	case len(down) > 0:
+		err = fmt.Errorf("the move to %s has not brought the service up: %s", r.Node, down[0])
+	case status.Assigned != r.Node:
 		err = fmt.Errorf("%s did not stay on %s; `vipctl why %[1]s` shows the reason", r.Group, r.Node)
 	}
 	return status, err

@@ -417,8 +417,8 @@ var table = []Definition{
 		Message: "A service check of {group} failed when {node} last held it, and is untested there since",
 		Remedy: "Repair the service or the firewall on {node}. `vipctl drill {group}` tests it again, and so does " +
 			"`vipctl move {group} {node}` while the group is down. " +
-			"Otherwise {node} is the last choice until the group's `damping` time has passed, or for as long as the check " +
-			"fails on its loopback address and passes on the holder's.",
+			"Otherwise {node} is the last choice until the group's `damping` time has passed, or the check begins to pass " +
+			"on its loopback address.",
 	},
 	{
 		Code: RoutesMissing, Severity: Warning,

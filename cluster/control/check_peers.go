@@ -3,7 +3,6 @@ package control
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"vipd/cluster/control/check"
 	"vipd/cluster/core/state"
@@ -22,14 +21,4 @@ func (c checkPeers) Retest(ctx context.Context, node string, failed state.Check)
 		return false, fmt.Errorf("retest on %s: %w", node, state.ErrUnknownNode)
 	}
 	return c.options.RetestOn(ctx, peer, failed)
-}
-
-// retestTimeout is how long a peer may take for one run of a check that does not run there regularly.
-const retestTimeout = 3 * time.Second
-
-func (c checkPeers) passesOn(ctx context.Context, node string, failed state.Check) bool {
-	ctx, cancel := context.WithTimeout(ctx, retestTimeout)
-	defer cancel()
-	passes, err := c.Retest(ctx, node, failed)
-	return passes && err == nil
 }

@@ -239,7 +239,7 @@ func (c *Control) Run(ctx context.Context) error {
 		// The leader's duties.
 		c.leadership.Run,
 		// Addresses, virtual routers and hooks.
-		c.Addresses.Run, c.Addresses.WatchHost, c.Addresses.WatchRepairs, c.takeovers.Run, c.conflicts.Run,
+		c.Addresses.Run, c.Addresses.WatchHost, c.Addresses.TestAsStandby, c.takeovers.Run, c.conflicts.Run,
 		c.Routers.Run, c.Fallback.Run,
 		c.routes.Run, c.attacher.Run, c.missing.Run, c.routed.Run,
 		// The clients' TCP connections.

@@ -68,7 +68,7 @@ func (c *Control) addHolder() {
 		GuardedByAll:    c.core.Progress.GuardedByAll,
 		LinkHealth:      o.Links.Health,
 		RunChecks:       c.Checks.Once,
-		PassesOn:        checkPeers{c}.passesOn,
+		RunCheckOn:      checkPeers{c}.Retest,
 		RecordTakeovers: func(takeovers []serving.Takeover) { c.observer.Takeovers(takeovers) },
 		Triggers: []*loop.Topic{
 			c.core.Raft.Commits(), c.core.Lease.Changes(), c.core.GateChanged, c.core.Refreshed,

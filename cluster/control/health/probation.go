@@ -36,15 +36,6 @@ func (p Probation) Failed(generation uint64, now promise.Instant) Probation {
 // Extended returns the probation of a failure that has gone on until now.
 func (p Probation) Extended(now promise.Instant) Probation { return p.Failed(p.generation, now) }
 
-// Repaired returns the probation of a node that has shown a repair, and so need not wait for longer than its verdict lasts.
-func (p Probation) Repaired() Probation {
-	p.repeats = 0
-	return p
-}
-
-// IsOverdue reports whether the node has waited so long that it must be tested with the group, whatever speaks against that.
-func (p Probation) IsOverdue(now promise.Instant) bool { return now.Sub(p.failedAt) >= maxProbation }
-
 // HasVerdict reports whether the last failure of a group still counts against the node.
 func (p Probation) HasVerdict(g *state.Group, now promise.Instant) bool {
 	return p.failedAt != 0 && now.Sub(p.failedAt) < ProbationTime(g)

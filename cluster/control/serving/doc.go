@@ -7,6 +7,8 @@
 //   - handover.go orders the prepare script, serving and the release script.
 //   - takeover.go works out what has to be written to the Raft log and the history.
 //
+// service_failures.go, script_runs.go and refusals.go remember what has failed here, and standby.go tests a service without its group.
+//
 // The [ConflictProbe] checks that no host outside the cluster is using an address before its first use.
 //
 // Whatever this package does, or fails to do in time, the [lease.Server] serves only addresses that are granted.

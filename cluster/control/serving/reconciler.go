@@ -99,8 +99,8 @@ type Options struct {
 	LinkHealth func(name string) bond.Health
 	// RunChecks is [check.Monitor.Once].
 	RunChecks func(context.Context, []state.Check) map[string]check.Status
-	// PassesOn has a peer run a check once. A peer that does not respond counts as a failure.
-	PassesOn func(ctx context.Context, node string, c state.Check) bool
+	// RunCheckOn is [check.Peers.Retest].
+	RunCheckOn func(ctx context.Context, node string, c state.Check) (passes bool, err error)
 	// RecordTakeovers adds takeovers to the cluster's history. It must not block.
 	RecordTakeovers func([]Takeover)
 	// Triggers are notified when the state, or something that one of the above returns, has changed.
@@ -144,6 +144,7 @@ type Reconciler struct {
 	takeovers *takeoverTracker
 	scripts   *scriptRuns
 	services  *serviceFailures
+	standby   standbyTests
 	stopping  atomic.Bool
 
 	mu         sync.Mutex
@@ -167,6 +168,7 @@ func NewReconciler(opts Options) *Reconciler {
 		takeovers:   newTakeoverTracker(),
 		scripts:     newScriptRuns(opts.Scripts, opts.Clock, wake),
 		services:    newServiceFailures(),
+		standby:     standbyTests{groups: map[string]*loopbackTest{}},
 		refusals:    newBackoffs(maxRefusalBackoff),
 		movedLinks:  map[string]bool{},
 		releasedAt:  map[string]promise.Instant{},
@@ -305,7 +307,7 @@ func (r *Reconciler) step() (settled bool) {
 		r.suspended = o.suspended
 		r.opts.StatusChanged.Notify()
 	}
-	if r.services.update(cluster, r.Active().Groups) {
+	if r.services.update(cluster, r.Active().Groups, &r.standby) {
 		r.opts.StatusChanged.Notify()
 	}
 	p := r.planner.plan(o)

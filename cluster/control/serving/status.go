@@ -58,6 +58,7 @@ func (r *Reconciler) Status() Status {
 
 	node := r.opts.Self.Node
 	r.services.addTo(&s, cluster)
+	r.standby.addTo(&s, cluster)
 	r.scripts.addTo(&s, cluster.State, node)
 	s.Conditions = append(r.conflicts(), s.Conditions...)
 	var foreign []ForeignAddress

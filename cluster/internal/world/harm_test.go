@@ -43,11 +43,95 @@ func TestServiceIsRetestedOnLoopback(t *testing.T) {
 		a.SetService(false)
 		w.awaitHolder("g1", b, checkFailoverTime)
 		w.stays("g1", b, 4*damping)
-		if !warns(b, condition.ServiceFailed, "when a last held it") {
+		if !warns(b, condition.CheckFailing, "on its loopback address") {
 			w.Fail("status has forgotten a service that is still broken")
 		}
 		a.SetService(true)
 		w.awaitHolder("g1", a, recoveryDelay)
+	})
+}
+
+// A preferred host tests its service before it takes a group from a working holder.
+func TestPreferredHostStartsWithABrokenService(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		a, b := w.Host("a"), w.Host("b")
+		a.Stop()
+		w.awaitHolder("g1", b, placementTime)
+		a.SetService(false)
+		a.Start()
+		w.stays("g1", b, recoveryDelay)
+
+		changed := w.setup.specification()
+		changed.Checks[0].Timeout--
+		mustCall(b, changed)
+		w.stays("g1", b, recoveryDelay)
+		a.SetService(true)
+		w.awaitHolder("g1", a, recoveryDelay)
+	})
+}
+
+// A service that fails on both hosts for a moment stays where it is, so that clients are served as soon as it is back.
+func TestSharedFailureOfAServiceMovesNothing(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		a, b := w.Host("a"), w.Host("b")
+		w.Sleep(placementTime)
+		b.SetService(false)
+		w.Sleep(time.Second)
+		a.SetService(false)
+		w.stays("g1", a, damping/2)
+		a.SetService(true)
+		w.stays("g1", a, damping)
+	})
+}
+
+// If only one host listens on loopback, the other looks broken. It must still take over from a holder that is.
+func TestLoopbackCannotKeepAGroupDown(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		a, b := w.Host("a"), w.Host("b")
+		w.expect(failedCheck)
+		a.BindServiceToVIPs()
+		w.Sleep(placementTime)
+		a.SetService(false)
+		w.awaitHolder("g1", b, checkFailoverTime)
+		a.SetService(true)
+		w.Sleep(2 * damping)
+		b.SetService(false)
+		w.awaitHolder("g1", a, checkFailoverTime)
+		w.stays("g1", a, damping)
+	})
+}
+
+// The group visits a standby whose service is broken too, and comes back before the log has the move.
+func TestHistoryHasABriefVisit(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		a, b := w.Host("a"), w.Host("b")
+		w.judgeOnlySafety()
+		w.Sleep(placementTime)
+		began := time.Now()
+		w.startClients()
+		w.Sleep(historyResolution)
+		a.SetService(false)
+		w.awaitHolder("g1", b, checkFailoverTime)
+		w.Sleep(2 * damping)
+		b.SetService(false)
+		w.Sleep(6 * time.Second)
+		b.SetService(true)
+		w.Sleep(recoveryDelay)
+		for _, complaint := range w.judgeHistory(began) {
+			w.Fail("%s", complaint)
+		}
+	})
+}
+
+// A move succeeds only if the service works on the new holder.
+func TestMoveToABrokenService(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		a, b := w.Host("a"), w.Host("b")
+		w.expect(failedCheck)
+		b.SetService(false)
+		w.Sleep(2 * damping)
+		expectRefusal(a, api.MoveRequest{Group: "g1", Node: b.Name}, "g1")
+		w.awaitHolder("g1", a, checkFailoverTime)
 	})
 }
 
