@@ -55,7 +55,7 @@ func (n *Node) Startup() (cluster string, conditions []condition.Condition, err 
 	switch m := n.member.Load(); {
 	case m != nil:
 		return m.Identity.ClusterID, conditions, nil
-	case n.blocked.Load() != nil:
+	case n.blocked.Load() != nil, n.stopping:
 		id, _, err := n.options.Dir.Identity()
 		return id.ClusterID, conditions, err
 	case n.inactive != nil && n.inactive.Superseded == "":

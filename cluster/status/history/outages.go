@@ -91,7 +91,10 @@ func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, lapse lease.Lap
 	o.finished = slices.DeleteFunc(o.finished, func(ended outage) bool { return view.Groups[ended.group] == nil })
 
 	for i := range o.finished {
-		if ended := &o.finished[i]; now.Sub(ended.endedAt) < batchDelay {
+		// Once the group has been away again, a report of a handover is about that later absence.
+		ended := &o.finished[i]
+		ended.hasLeftAgain = ended.hasLeftAgain || o.groups[ended.group].current.Holder != o.opts.Node
+		if now.Sub(ended.endedAt) < batchDelay && !ended.hasLeftAgain {
 			ended.revise(services, view, now)
 		}
 	}

@@ -36,7 +36,8 @@ type outage struct {
 	// generation is that of the assignment which named this node at the end, or 0.
 	generation uint64
 	// wasMissed is set if this node has learned of the period only from its holder's report of the handover.
-	wasMissed bool
+	wasMissed    bool
+	hasLeftAgain bool
 	// awaitsClient is set while another host's service check may still show that the outage has not ended.
 	awaitsClient bool
 }
