@@ -103,7 +103,6 @@ func TestKernelMovesAddresses(t *testing.T) {
 		"remove address 10.0.0.9/24 from eth0",
 		"bring eth0 down",
 		"add member eth0 to bond0",
-		"keep MAC address " + mac + " on bond0",
 		"add address 10.0.0.9/24 to bond0",
 		"add address 10.0.0.10/24 to bond0",
 		"add address 2001:db8::9/64 to bond0",

@@ -33,15 +33,16 @@ func (s step) String() string { return s.text }
 
 func (c Change) inverse() Change { return Change{step: c.undo, undo: c.step} }
 
-func createBond(name, mode string) Change {
+// createBond creates a bond with a MAC address, which may be nil. Without one, the first member and udev race to supply it.
+func createBond(name, mode string, mac net.HardwareAddr) Change {
 	remove := func() error { return onLink(name, netlink.LinkDel) }
 	create := func() error {
 		wasLoaded := driverIsLoaded()
-		err := createLink(name, mode)
+		err := createLink(name, mode, mac)
 		if errors.Is(err, unix.EEXIST) && !wasLoaded && driverIsLoaded() {
 			// The request has loaded the driver, which creates bond0 by itself unless max_bonds is 0.
 			if err = remove(); err == nil {
-				err = createLink(name, mode)
+				err = createLink(name, mode, mac)
 			}
 		}
 		if err != nil {
@@ -175,7 +176,7 @@ func addRoute(link string, route netlink.Route) Change {
 	}
 	text := routeText(route) + " dev " + link
 	return Change{
-		step{"add route " + text, func() error { return ignore(unix.EEXIST, onRoute(netlink.RouteAdd)) }},
+		step{"add route " + text, func() error { return ignore(unix.EEXIST, onRoute(netlink.RouteAppend)) }},
 		step{"remove route " + text, func() error { return ignore(unix.ESRCH, onRoute(netlink.RouteDel)) }},
 	}
 }
@@ -239,7 +240,7 @@ func awaitLink(bond string) Change {
 	}}}
 }
 
-// announceAddresses sends gratuitous ARP for the IPv4 addresses of a link.
+// announceAddresses tells the neighbours the MAC address for the addresses of a link.
 func announceAddresses(link string) Change {
 	return Change{step: step{"announce the addresses of " + link, func() error {
 		actual, err := observe(link)
@@ -248,9 +249,8 @@ func announceAddresses(link string) Change {
 		}
 		var ips []netip.Addr
 		for _, a := range actual.Link.Addresses {
-			if ip, _ := netip.AddrFromSlice(a.IP); ip.Unmap().Is4() {
-				ips = append(ips, ip.Unmap())
-			}
+			ip, _ := netip.AddrFromSlice(a.IP)
+			ips = append(ips, ip.Unmap())
 		}
 		return announce.Once(link, ips)
 	}}}
@@ -275,9 +275,10 @@ func setLinkInfo(name string, kindAttr, dataAttr int, setting *nl.RtAttr) error 
 }
 
 // createLink creates a bond with the given mode and no members.
-func createLink(name, mode string) error {
+func createLink(name, mode string, mac net.HardwareAddr) error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name = name
+	attrs.HardwareAddr = mac
 	bond := netlink.NewLinkBond(attrs)
 	bond.Mode = netlink.StringToBondMode(mode)
 	err := netlink.LinkAdd(bond)

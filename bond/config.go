@@ -20,8 +20,8 @@ import (
 	"strings"
 )
 
-// Config is one bond in the node file. A nil pointer or an empty value selects the kernel's default, with one
-// exception: miimon defaults to 100, so that link monitoring is never off. Times are in milliseconds unless stated
+// Config is one bond in the node file. A nil pointer or an empty value selects the kernel's default, with two
+// exceptions, so that link monitoring works: miimon defaults to 100, and arp_validate usually to all. Times are in milliseconds unless stated
 // otherwise. Call Validate before using a Config.
 type Config struct {
 	Name    string   `yaml:"name"`

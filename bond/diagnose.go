@@ -2,6 +2,7 @@ package bond
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -90,10 +91,19 @@ func (s Status) diagnoseMonitor(f *findings) {
 	if s.Monitor == "arp_interval" && s.ARPTargets == "" {
 		f.add(SeverityError, "", "set arp_ip_targets, for example to the gateway", "ARP monitoring has no targets")
 	}
+	if s.mayBeFooled() {
+		f.add(SeverityError, "", "set arp_validate to all, and give the bond an address in the subnet of a target",
+			"ARP monitoring takes any frame for a reply, so the active member stays in use if its switch loses its uplink")
+	}
 	if s.LACP != nil && s.LACP.PartnerMAC == noMAC && s.Usable() > 0 {
 		f.add(SeverityError, "", "configure the switch ports as one LACP group, or use mode active-backup",
 			"the switch does not respond to LACP, so at most one link is used")
 	}
+}
+
+// mayBeFooled reports whether the ARP monitor can take a dead active member for a working one.
+func (s Status) mayBeFooled() bool {
+	return s.Mode == activeBackup && slices.Contains([]string{"none", "backup", "filter", "filter_backup"}, s.ARPValidate)
 }
 
 func (s Status) diagnoseMember(f *findings, m MemberStatus) {
@@ -102,6 +112,9 @@ func (s Status) diagnoseMember(f *findings, m MemberStatus) {
 		f.add(SeverityWarning, m.Name, "ip link set "+m.Name+" up", "administratively down")
 	case !m.Carrier:
 		f.add(SeverityWarning, m.Name, "check the cable and the switch port", "no carrier")
+	case s.mayBeFooled() && m.Link != "up" && s.Active != "":
+		f.add(SeverityWarning, "", "check the uplinks of both switches",
+			"%s and the active member %s are not connected to each other, and either may be cut off", m.Name, s.Active)
 	case s.Monitor == "arp_interval" && m.Link != "up":
 		f.add(SeverityWarning, m.Name, "check the port's VLAN, the switch's uplink and the ARP targets",
 			"has a carrier, but gets no ARP replies from %s", s.ARPTargets)

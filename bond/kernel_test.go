@@ -48,7 +48,7 @@ func newHost(t *testing.T, name string) *host {
 	t.Cleanup(func() { ns.Close() })
 	defer netns.Set(before)
 	h := &host{t: t, ns: ns, name: name}
-	err = createLink("probe", activeBackup)
+	err = createLink("probe", activeBackup, nil)
 	if err != nil && !vm.Inside() {
 		t.Skipf("runs in the virtual machine: %v", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -34,6 +35,7 @@ func (m *Monitor) Build(ctx context.Context, configs []Config) error {
 		configs = stored.Working
 		worked = false
 	}
+	moved := aboutToMove(configs)
 	for _, c := range configs {
 		_, _, err := m.apply(ctx, c, func(string) {})
 		if err == nil {
@@ -46,6 +48,7 @@ func (m *Monitor) Build(ctx context.Context, configs []Config) error {
 		m.setProblem(c.Name, err.Error())
 		worked = false
 	}
+	m.warnUnsaved(m.store.setInherited(configs, moved))
 	if worked {
 		m.warnUnsaved(m.store.setWorking(configs))
 	}
@@ -138,6 +141,7 @@ func (m *Monitor) Apply(
 	defer m.changing.Unlock()
 	var steps []PlannedBond
 	var undo []Undo
+	moved := aboutToMove(configs)
 	for _, c := range configs {
 		step, rollback, err := m.apply(ctx, c, progress)
 		if err != nil {
@@ -155,6 +159,7 @@ func (m *Monitor) Apply(
 		}
 	}
 	m.set(configs)
+	m.warnUnsaved(m.store.setInherited(configs, moved))
 	return steps, errors.Join(m.keep(configs), m.Refresh())
 }
 
@@ -174,13 +179,35 @@ func (m *Monitor) keep(configs []Config) error {
 
 func (m *Monitor) apply(ctx context.Context, c Config, progress func(string)) (PlannedBond, Undo, error) {
 	_, skipped, _ := Next(c) // Apply returns the same error
+	before, _ := m.reader.status(c.Name)
 	changes, undo, err := Apply(ctx, c)
+	if err == nil && len(changes) > 0 && !before.Exists {
+		m.restoreInherited(c.Name)
+	}
 	step := PlannedBond{Bond: c.Name, Changes: texts(changes), Skipped: skipped}
 	for _, text := range step.Changes {
 		m.log.Info("bond changed", "bond", c.Name, "change", text)
 		progress(c.Name + ": " + text)
 	}
 	return step, undo, err
+}
+
+// aboutToMove returns, by bond, what the members would pass on if the configurations were applied now.
+func aboutToMove(configs []Config) map[string]inheritance {
+	moved := map[string]inheritance{}
+	for _, c := range configs {
+		actual, _ := observe(c.Name, c.MemberNames()...) // Apply returns the same error.
+		moved[c.Name] = inheritanceOf(slices.Collect(maps.Values(actual.Links))...)
+	}
+	return moved
+}
+
+// restoreInherited gives a new bond what it had inherited before the host was booted.
+func (m *Monitor) restoreInherited(bond string) {
+	inherited, err := m.store.inherited()
+	if err := errors.Join(err, inherited[bond].restore(bond)); err != nil {
+		m.log.Warn("cannot restore all addresses and routes that a bond took over from its members", "bond", bond, "error", err)
+	}
 }
 
 // undo rolls back the changes to several bonds, in reverse order.

@@ -47,8 +47,10 @@ type Link struct {
 	Master    string          // the bond, bridge or team that it is a member of
 	Uppers    []string        // VLANs and similar links on top of it
 	Prio      string          // of a bond's member, a number; "" if the kernel does not support it
-	Addresses []netlink.Addr  // set only for the links passed to observe
-	Routes    []netlink.Route // likewise, without those that the kernel adds for addresses
+	Addresses []netlink.Addr  // set only for the links passed to observe, and without those that the kernel generates
+	Routes    []netlink.Route // likewise
+	// SharedRoutes lead through this link and others, and so cannot move with it.
+	SharedRoutes []netlink.Route
 
 	names         []string       // Name and the alternative names
 	master, lower int            // the indices of Master, and of the link below a VLAN or similar link
@@ -58,8 +60,12 @@ type Link struct {
 // exists reports whether there is such a link.
 func (l Link) exists() bool { return l.Name != "" }
 
-// inUse reports whether the host would lose addresses or routes if the link went down.
-func (l Link) inUse() bool { return len(l.Addresses)+len(l.Routes) > 0 }
+// inUse reports whether the host would lose addresses or routes if the link went down. Link-local ones do not count, because network
+// managers give them to idle links too.
+func (l Link) inUse() bool {
+	return slices.ContainsFunc(l.Addresses, func(a netlink.Addr) bool { return !a.IP.IsLinkLocalUnicast() }) ||
+		slices.ContainsFunc(l.Routes, func(r netlink.Route) bool { return !r.Dst.IP.IsLinkLocalUnicast() })
+}
 
 // linkTable contains the links of a network namespace by index.
 type linkTable map[int]Link
@@ -210,35 +216,4 @@ func observe(name string, others ...string) (Actual, error) {
 		}
 	}
 	return actual, nil
-}
-
-// readAddresses reads the configured addresses and routes of a link. It omits what the kernel generates: link-local
-// addresses, those from router advertisements, and their routes; and routes with several next hops.
-func (l *Link) readAddresses() error {
-	link := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: l.Index, Name: l.Name}}
-	addresses, err := vip.ConsistentList(func() ([]netlink.Addr, error) {
-		return netlink.AddrList(link, netlink.FAMILY_ALL)
-	})
-	if err != nil {
-		return fmt.Errorf("list addresses of %s: %w", l.Name, err)
-	}
-	l.Addresses = slices.DeleteFunc(addresses, func(a netlink.Addr) bool {
-		// The flags apply to IPv6 only. For IPv4, the same bit as IFA_F_TEMPORARY marks a secondary address.
-		autoconfigured := a.Flags&(unix.IFA_F_MANAGETEMPADDR|unix.IFA_F_TEMPORARY) != 0
-		return a.IP.To4() == nil && (a.IP.IsLinkLocalUnicast() || autoconfigured)
-	})
-	routes, err := vip.ConsistentList(func() ([]netlink.Route, error) {
-		filter := &netlink.Route{LinkIndex: l.Index}
-		return netlink.RouteListFiltered(netlink.FAMILY_ALL, filter, netlink.RT_FILTER_OIF|netlink.RT_FILTER_TABLE)
-	})
-	if err != nil {
-		return fmt.Errorf("list routes of %s: %w", l.Name, err)
-	}
-	l.Routes = slices.DeleteFunc(routes, func(r netlink.Route) bool {
-		generated := r.Protocol == unix.RTPROT_KERNEL || r.Protocol == unix.RTPROT_RA || r.Table == unix.RT_TABLE_LOCAL
-		return generated || r.Type != unix.RTN_UNICAST
-	})
-	// Routes through a gateway come after the routes to that gateway.
-	slices.SortStableFunc(l.Routes, func(a, b netlink.Route) int { return len(a.Gw) - len(b.Gw) })
-	return nil
 }

@@ -1,6 +1,10 @@
 package bond
 
 import (
+	"cmp"
+	"maps"
+	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 
@@ -56,11 +60,10 @@ func (p *planner) plan() {
 		p.do(awaitLink(p.cfg.Name))
 	}
 	for _, m := range inUse {
-		p.moveToBond(m, m.Addresses)
 		p.join(m)
 	}
-	if mac := p.macToKeep(released, inUse); mac != "" {
-		p.do(keepMAC(p.cfg.Name, mac))
+	if released && cmp.Or(p.cfg.FailOverMAC, "none") == "none" {
+		p.do(keepMAC(p.cfg.Name, p.actual.Link.MAC))
 	}
 	if !p.up {
 		p.do(setUp(p.cfg.Name))
@@ -80,7 +83,7 @@ func (p *planner) plan() {
 // releasing all members.
 func (p *planner) prepare(diffs []optionDiff) (released bool) {
 	if !p.actual.Link.exists() {
-		p.do(createBond(p.cfg.Name, p.cfg.mode()))
+		p.do(createBond(p.cfg.Name, p.cfg.mode(), p.firstMAC()))
 		return false
 	}
 	required := always
@@ -92,7 +95,7 @@ func (p *planner) prepare(diffs []optionDiff) (released bool) {
 	}
 	released = required == noMembers && len(p.actual.Members) > 0
 	if released {
-		// A bond without members loses its MAC address. This step restores it during an undo, and macToKeep does so in
+		// A bond without members loses its MAC address. This step restores it during an undo, and a later one does so in
 		// the plan itself.
 		p.do(keepMAC(p.cfg.Name, p.actual.Link.MAC))
 		for _, m := range p.actual.Members {
@@ -140,19 +143,19 @@ func (p *planner) planMTU() {
 	}
 }
 
-// macToKeep returns the MAC address that the neighbours have cached for the host's addresses. It returns "" if no
-// address moves, or if fail_over_mac determines the bond's MAC address.
-func (p *planner) macToKeep(released bool, inUse []Link) string {
-	switch {
-	case p.cfg.FailOverMAC != "" && p.cfg.FailOverMAC != "none":
-		return ""
-	case released:
-		return p.actual.Link.MAC
-	case !p.actual.Link.exists() && len(inUse) > 0:
-		return inUse[0].MAC
+// firstMAC returns the address of a new bond: the permanent one of its first member, which is the same at every boot.
+func (p *planner) firstMAC() net.HardwareAddr {
+	for _, name := range p.cfg.MemberNames() {
+		if link, exists := p.actual.Links[name]; exists {
+			if mac, _ := net.ParseMAC(cmp.Or(link.PermMAC, link.MAC)); len(mac) == ethernetMACLength {
+				return mac
+			}
+		}
 	}
-	return ""
+	return nil
 }
+
+const ethernetMACLength = 6
 
 // optionDiff is an option whose current value differs from the desired one.
 type optionDiff struct{ key, from, to string }
@@ -163,6 +166,7 @@ func (p *planner) optionDiffs() []optionDiff {
 	explicit := p.cfg.explicit()
 	wanted := p.cfg.wanted()
 	current := p.currentOptions()
+	p.refineDefaults(wanted, current)
 	var diffs []optionDiff
 	for _, o := range options {
 		to, isWanted := wanted[o.key]
@@ -173,6 +177,38 @@ func (p *planner) optionDiffs() []optionDiff {
 		}
 	}
 	return diffs
+}
+
+// refineDefaults changes the wanted value of the options whose default depends on the host.
+func (p *planner) refineDefaults(wanted, current map[string]string) {
+	// The driver chooses this by itself if the first member cannot change its MAC address.
+	if p.cfg.FailOverMAC == "" && current["fail_over_mac"] == "active" {
+		delete(wanted, "fail_over_mac")
+	}
+	// Without validation, any frame counts as a reply, and a cluster always has other hosts that send some. The load balancing modes
+	// do without it, because a switch may deliver all replies on one link.
+	if p.cfg.ARPValidate == "" && p.cfg.monitor() == arpMonitor && p.cfg.mode() == activeBackup && p.canAskTargets() {
+		wanted["arp_validate"] = "all"
+	}
+}
+
+// canAskTargets reports whether the host has a lasting address from which the bond can ask an ARP target. Replies are valid only if
+// they are sent to one, so validation would otherwise take all links down.
+func (p *planner) canAskTargets() bool {
+	var subnets []*net.IPNet
+	for _, prefix := range p.cfg.Addresses {
+		subnets = append(subnets, ipNet(prefix))
+	}
+	for _, l := range slices.Concat([]Link{p.actual.Link}, p.actual.Uppers, slices.Collect(maps.Values(p.actual.Links))) {
+		for _, a := range l.Addresses {
+			if !hasLifetime(a) {
+				subnets = append(subnets, a.IPNet)
+			}
+		}
+	}
+	return slices.ContainsFunc(p.cfg.ARPTargets, func(target netip.Addr) bool {
+		return slices.ContainsFunc(subnets, func(subnet *net.IPNet) bool { return subnet.Contains(target.AsSlice()) })
+	})
 }
 
 // currentOptions returns the observed options, or the defaults for a new bond. If the driver changes an option as a

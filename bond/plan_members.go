@@ -22,8 +22,9 @@ func (p *planner) newMembers(released bool) (unused, inUse []Link) {
 	return unused, inUse
 }
 
-// join adds a member. The driver accepts only links that are down.
+// join adds a member, whose addresses and routes move to the bond. The driver accepts only links that are down.
 func (p *planner) join(link Link) {
+	p.moveToBond(link, link.Addresses)
 	if link.Up {
 		p.undo(setUp(link.Name))
 	}

@@ -146,7 +146,6 @@ func TestPlan(t *testing.T) {
 			"remove address 10.0.0.9/24 from eth0",
 			"bring eth0 down",
 			"add member eth0 to bond0",
-			"keep MAC address 02:00:00:00:00:0a on bond0",
 			"add address 10.0.0.9/24 to bond0",
 			"announce the addresses of bond0",
 		}},

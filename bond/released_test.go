@@ -45,3 +45,21 @@ func TestStoreOfFormerReleases(t *testing.T) {
 		frozen.Equal(t, "the content", storedConfigs{Working: working, Rejected: rejected}, stored)
 	})
 }
+
+func TestInheritanceOfFormerReleases(t *testing.T) {
+	marker := frozen.DirectoryFormat(t, storage.Open)
+	want := map[string]inheritance{"bond0": {
+		Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.5/24")},
+		Routes: []inheritedRoute{{
+			To: netip.MustParsePrefix("10.5.0.0/16"), Via: netip.MustParseAddr("192.0.2.1"), Source: netip.MustParseAddr("192.0.2.5"),
+			Table: 7, Metric: 100, MTU: 1400, OnLink: true,
+		}},
+	}}
+	frozen.Samples(t, inheritedFile, marker, func() []byte { return frozen.JSON(t, want) }, func(t *testing.T, file []byte) {
+		store := Store{Dir: t.TempDir()}
+		frozen.Must(t, os.WriteFile(filepath.Join(store.Dir, "bond-addresses.json"), file, 0o600))
+		got, err := store.inherited()
+		frozen.Must(t, err)
+		frozen.Equal(t, "the content", want, got)
+	})
+}

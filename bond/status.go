@@ -29,15 +29,16 @@ type Status struct {
 	MTU     int    `json:"mtu,omitempty"`
 	// Mode, Monitor and the following fields are for bonds only. Monitor is miimon, arp_interval or none. Interval is
 	// in milliseconds.
-	Mode       string         `json:"mode,omitempty"`
-	Monitor    string         `json:"monitor,omitempty"`
-	Interval   int            `json:"interval_ms,omitempty"`
-	ARPTargets string         `json:"arp_ip_targets,omitempty"`
-	MinLinks   int            `json:"min_links,omitempty"`
-	Active     string         `json:"active_member,omitempty"`
-	Primary    string         `json:"primary,omitempty"`
-	LACP       *LACPBond      `json:"lacp,omitempty"`
-	Members    []MemberStatus `json:"members,omitempty"`
+	Mode        string         `json:"mode,omitempty"`
+	Monitor     string         `json:"monitor,omitempty"`
+	Interval    int            `json:"interval_ms,omitempty"`
+	ARPTargets  string         `json:"arp_ip_targets,omitempty"`
+	ARPValidate string         `json:"arp_validate,omitempty"`
+	MinLinks    int            `json:"min_links,omitempty"`
+	Active      string         `json:"active_member,omitempty"`
+	Primary     string         `json:"primary,omitempty"`
+	LACP        *LACPBond      `json:"lacp,omitempty"`
+	Members     []MemberStatus `json:"members,omitempty"`
 }
 
 // LACPBond is the result of the 802.3ad negotiation for the bond (IEEE 802.1AX).
@@ -208,6 +209,7 @@ func (s *Status) addBond(self Link, all linkTable) {
 	if n := get("arp_interval"); n > 0 {
 		s.Monitor = "arp_interval"
 		s.Interval = n
+		s.ARPValidate = findOption("arp_validate").decode(self.bond, nil)
 		s.ARPTargets = decodeTargets(self.bond[findOption("arp_ip_targets").attr])
 	}
 	info, err := vip.ParseAttributes(self.bond[bondADInfo])

@@ -40,23 +40,23 @@ func sameJSON(a, b any) bool {
 }
 
 // load returns the stored configurations. They are empty if nothing has been stored.
-func (s Store) load() (storedConfigs, error) {
-	if s.Dir == "" {
-		return storedConfigs{}, nil
-	}
-	path := filepath.Join(s.Dir, storeFile)
+func (s Store) load() (storedConfigs, error) { return readJSON[storedConfigs](s.Dir, storeFile) }
+
+// readJSON returns the content of a file in a directory. That is zero if either does not exist.
+func readJSON[T any](dir, name string) (T, error) {
+	var content, zero T
+	path := filepath.Join(dir, name)
 	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return storedConfigs{}, nil
+	switch {
+	case dir == "" || errors.Is(err, fs.ErrNotExist):
+		return zero, nil
+	case err != nil:
+		return zero, err
 	}
-	if err != nil {
-		return storedConfigs{}, err
+	if err := json.Unmarshal(data, &content); err != nil {
+		return zero, fmt.Errorf("read %s: %w", path, err)
 	}
-	var stored storedConfigs
-	if err := json.Unmarshal(data, &stored); err != nil {
-		return storedConfigs{}, fmt.Errorf("read %s: %w", path, err)
-	}
-	return stored, nil
+	return content, nil
 }
 
 // setWorking records a configuration that works, and forgets the rejected one.
@@ -69,20 +69,24 @@ func (s Store) setRejected(configs []Config) error {
 	return s.update(func(stored *storedConfigs) { stored.Rejected = configs })
 }
 
-// update replaces the file atomically if change alters its content.
+// update replaces the file if change alters its content.
 func (s Store) update(change func(*storedConfigs)) error {
 	before, loadErr := s.load() // an unreadable file is replaced
 	after := before
 	change(&after)
-	isUnchanged := loadErr == nil && sameJSON(before, after)
-	if s.Dir == "" || isUnchanged {
+	if loadErr == nil && sameJSON(before, after) {
 		return nil
 	}
-	data, err := json.Marshal(after)
-	if err != nil {
+	return writeJSON(s.Dir, storeFile, after)
+}
+
+// writeJSON replaces a file in a directory atomically. Without a directory, it does nothing.
+func writeJSON[T any](directory, name string, content T) error {
+	data, err := json.Marshal(content)
+	if directory == "" || err != nil {
 		return err
 	}
-	path := filepath.Join(s.Dir, storeFile)
+	path := filepath.Join(directory, name)
 	file, err := os.OpenFile(path+".new", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -94,7 +98,7 @@ func (s Store) update(change func(*storedConfigs)) error {
 	if err := os.Rename(file.Name(), path); err != nil {
 		return err
 	}
-	dir, err := os.Open(s.Dir)
+	dir, err := os.Open(directory)
 	if err != nil {
 		return err
 	}

@@ -121,10 +121,21 @@ func (c Config) checkMonitor(p *problems) {
 	case c.monitor() == arpMonitor && len(c.ARPTargets) == 0:
 		p.add("arp_interval", "set it, for example to the gateway", "ARP monitoring requires arp_ip_targets")
 	}
-	for _, target := range c.ARPTargets {
-		if !target.Is4() {
+	if len(c.ARPTargets) > maxARPTargets {
+		p.add("arp_ip_targets", fmt.Sprintf("use at most %d", maxARPTargets), "%d targets are too many for the kernel", len(c.ARPTargets))
+	}
+	for i, target := range c.ARPTargets {
+		switch {
+		case !target.Is4():
 			p.add("arp_ip_targets", "use IPv4 addresses", "%s is not an IPv4 address", target)
+		case !target.IsGlobalUnicast() && !target.IsLinkLocalUnicast():
+			p.add("arp_ip_targets", "use the address of a neighbour, such as the gateway", "%s cannot reply to ARP", target)
+		case slices.Contains(c.ARPTargets[:i], target):
+			p.add("arp_ip_targets", "remove one of them", "%s is listed twice", target)
 		}
+	}
+	if c.ARPAllTargets == "all" && (c.ARPValidate == "none" || c.ARPValidate == "filter") {
+		p.add("arp_all_targets", "remove arp_validate, or set it to all", "it has no effect with `arp_validate: %s`", c.ARPValidate)
 	}
 }
 
@@ -193,6 +204,9 @@ func check(cfg Config, actual Actual) []Problem {
 		case link.Master == "" && len(link.Uppers) > 0:
 			p.add("members", fmt.Sprintf("move it to %s first, or remove it", cfg.Name),
 				"%s is the parent of %s, which would stop working", name, link.Uppers[0])
+		case len(link.SharedRoutes) > 0:
+			p.add("members", "remove that route first, or build the bond with the program that added it",
+				"%s is one of several next hops of the route %s, which cannot move", name, routeText(link.SharedRoutes[0]))
 		case link.Master != "" && link.Master != cfg.Name:
 			p.add("members", fmt.Sprintf("remove it from %s first", link.Master), "%s belongs to %s", name, link.Master)
 		}

@@ -141,6 +141,20 @@ func TestValidate(t *testing.T) {
 
 		// Monitoring.
 		{
+			"arp_interval: 100; arp_ip_targets: [192.0.2.1, 192.0.2.1, 0.0.0.0]",
+			"arp_ip_targets: 192.0.2.1 is listed twice; remove one of them\n" +
+				"arp_ip_targets: 0.0.0.0 cannot reply to ARP; use the address of a neighbour, such as the gateway",
+		},
+		{
+			"arp_interval: 100; arp_ip_targets: [1.0.0.1, 1.0.0.2, 1.0.0.3, 1.0.0.4, 1.0.0.5, 1.0.0.6, 1.0.0.7, 1.0.0.8, 1.0.0.9, " +
+				"1.0.1.0, 1.0.1.1, 1.0.1.2, 1.0.1.3, 1.0.1.4, 1.0.1.5, 1.0.1.6, 1.0.1.7]",
+			"arp_ip_targets: 17 targets are too many for the kernel; use at most 16",
+		},
+		{
+			"arp_interval: 100; arp_ip_targets: [192.0.2.1]; arp_validate: none; arp_all_targets: all",
+			"arp_all_targets: it has no effect with `arp_validate: none`; remove arp_validate, or set it to all",
+		},
+		{
 			"miimon: 100; arp_interval: 100; arp_ip_targets: [192.0.2.1]",
 			"miimon: links are monitored by arp_interval, not by miimon; remove it, or use only miimon",
 		},

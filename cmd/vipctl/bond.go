@@ -23,7 +23,7 @@ vipd starts, it creates the missing ones. vipd changes a bond that another progr
 its entry has manage: true.`,
 		Example: "  vipctl bond\n  vipctl bond show bond0\n  vipctl bond plan",
 	}, &api.BondsRequest{}, bondsText)
-	cmd.AddCommand(c.bondShowCommand(), c.bondPlanCommand(), c.bondApplyCommand(), c.bondFailoverCommand())
+	cmd.AddCommand(c.bondShowCommand(), c.bondPlanCommand(), c.bondApplyCommand(), c.bondFailoverCommand(), bondClaimCommand())
 	return cmd
 }
 
@@ -64,12 +64,34 @@ disables the rollback.`,
 		Example: "  vipctl bond plan && vipctl bond apply\n  vipctl bond apply --confirm-within 1m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c.timeout += r.ConfirmWithin
-			return callAndPrint(cmd.Context(), c, r, planText("changed"))
+			if err := callAndPrint(cmd.Context(), c, r, planText("changed")); err != nil {
+				return err
+			}
+			return claimMembers(cmd)
 		},
 	}
 	cmd.Flags().DurationVar(&r.ConfirmWithin, "confirm-within", 30*time.Second,
 		"roll the change back if the node does not regain quorum within this time")
 	return cmd
+}
+
+// bondClaimCommand is hidden, because vipd's units and `vipctl bond apply` do that by themselves.
+func bondClaimCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "claim",
+		Short: "Make NetworkManager and systemd-networkd leave the members of vipd's bonds alone",
+		Long: `claim marks the members of the bonds that vipd has created as unmanaged until the next boot. It needs
+root, but no daemon.`,
+		Example: "  vipctl bond claim",
+		Hidden:  true,
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return claimMembers(cmd) },
+	}
+}
+
+// claimMembers does the part of building a bond for which the daemon lacks the rights.
+func claimMembers(cmd *cobra.Command) error {
+	return bond.Claim(cmd.Context(), func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), text) })
 }
 
 func (c *ctl) bondFailoverCommand() *cobra.Command {

@@ -212,7 +212,7 @@ func TestManagers(t *testing.T) {
 	found = texts(h.checkBondMembers(t.Context()))
 	for _, want := range []string{
 		"systemd-networkd configures a0, and will remove it from bond0",
-		"Unmanaged=yes >>/etc/systemd/network/a.network.d/vipd.conf", "NetworkManager configures a0", "interface-name:a0",
+		"NetworkManager configures a0", "vipctl bond apply",
 	} {
 		if !strings.Contains(found, want) {
 			t.Errorf("no %q in\n%s", want, found)

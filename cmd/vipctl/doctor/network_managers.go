@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"vipd/bond"
 )
 
 // checkBondMembers checks for programs that take interfaces out of the bonds that vipd creates, at boot or when they
@@ -14,34 +16,33 @@ import (
 func (h Host) checkBondMembers(context.Context) []Finding {
 	var found []Finding
 	for _, b := range h.File.Bonds {
+		if isBond, isOurs := ownerOf(b.Name); isBond && !isOurs {
+			continue // The program that has built the bond keeps its members there.
+		}
 		for _, m := range b.Members {
 			ifi, err := net.InterfaceByName(m.Name)
 			if err != nil {
 				continue
 			}
-			text := " configures " + m.Name + ", and will remove it from " + b.Name
-			if state := h.networkdLink(ifi.Index); state != nil {
-				found = append(found, Finding{
-					Severity: Problem,
-					About:    "systemd-networkd",
-					Text:     "systemd-networkd" + text,
-					Remedy:   dropin(state, "[Link]", "Unmanaged=yes") + " && vipctl bond apply",
-				})
-			}
-			if h.usesNetworkManager(ifi.Index) {
-				remedy := fmt.Sprintf("printf '[keyfile]\\nunmanaged-devices+=interface-name:%[1]s\\n' "+
-					">/etc/NetworkManager/conf.d/vipd-%[1]s.conf && "+
-					"nmcli general reload && ip link set %[1]s up && vipctl bond apply", m.Name)
-				found = append(found, Finding{
-					Severity: Problem,
-					About:    "NetworkManager",
-					Text:     "NetworkManager" + text,
-					Remedy:   remedy,
-				})
+			for _, manager := range bond.Managers {
+				if manager.Configures(h.Root, ifi.Index) {
+					found = append(found, Finding{
+						Severity: Problem,
+						About:    manager.Name,
+						Text:     manager.Name + " configures " + m.Name + ", and will remove it from " + b.Name,
+						Remedy:   "vipctl bond apply",
+					})
+				}
 			}
 		}
 	}
 	return found
+}
+
+// ownerOf reports whether a link is a bond, and whether vipd has created it.
+func ownerOf(link string) (isBond, isOurs bool) {
+	all, _ := bond.ReadAll(link) // A link that cannot be read counts as any other.
+	return all[link].Kind == "bond", all[link].Ours
 }
 
 // checkNetworkManagers checks for programs that remove addresses added by other programs.
@@ -61,13 +62,13 @@ func (h Host) checkNetworkManagers(context.Context) []Finding {
 				Remedy: dropin(state, "[Network]", "KeepConfiguration=static"),
 			})
 		}
-		if h.usesNetworkManager(ifi.Index) {
+		if _, isOurs := ownerOf(link); !isOurs && h.usesNetworkManager(ifi.Index) {
 			found = append(found, Finding{
 				Severity: Note,
 				About:    "NetworkManager",
 				Text: fmt.Sprintf("NetworkManager configures %s: when it activates or reapplies the connection, "+
 					"the virtual IPs disappear for a few milliseconds until vipd restores them", link),
-				Remedy: "run vipctl drain NODE first",
+				Remedy: "if even that is too long, run vipctl drain NODE first",
 			})
 		}
 	}
@@ -137,7 +138,7 @@ func (h Host) keepsAddresses(state map[string]string) bool {
 
 // usesNetworkManager reports whether NetworkManager configures a link.
 func (h Host) usesNetworkManager(index int) bool {
-	return readKeyValues(filepath.Join(h.Root, "run/NetworkManager/devices", fmt.Sprint(index)))["managed"] == "true"
+	return bond.NetworkManager.Configures(h.Root, index)
 }
 
 // readKeyValues parses a file of KEY=VALUE lines. The result is empty if the file cannot be read.

@@ -171,7 +171,7 @@ log:
 #  # fails). Default: always
 #  primary_reselect: failure
 #  # How MAC addresses are assigned in active-backup mode: none (all members use the bond's), active (the bond uses the
-#  # active member's), or follow (only the active member uses the bond's). Default: none
+#  # active member's), or follow (only the active member uses the bond's). Default: none, or active if the driver needs that
 #  fail_over_mac: none
 #  # How many gratuitous ARPs the driver sends for the bond's own address after a failover, 0 to 255. The daemon
 #  # announces the virtual IPs itself. Default: 1
@@ -194,7 +194,8 @@ log:
 #  # Up to 16 IPv4 addresses beyond the switch. Required with arp_interval.
 #  arp_ip_targets: [10.0.0.1]
 #  # Which members count as up only if they receive ARP traffic, rather than any traffic: none, active, backup, all,
-#  # filter, filter_active or filter_backup. Default: none
+#  # filter, filter_active or filter_backup. Default: all in active-backup mode, if the host has a permanent address in
+#  # the subnet of a target, and otherwise none
 #  arp_validate: all
 #  # Whether any or all of the targets must reply. Requires arp_validate and active-backup mode. Default: any
 #  arp_all_targets: any
