@@ -15,6 +15,7 @@ import (
 
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
+	"vipd/e2e/vm"
 )
 
 // The hosts' root file systems. `.ci/setup test` creates the first, and `.ci/setup long` the others.
@@ -22,6 +23,8 @@ const (
 	debian          = "../../.cache/debian"
 	debianWithDNF   = "../../.cache/debian-dnf"
 	debianForGuides = "../../.cache/debian-guides"
+	// debianNetworks has udev, NetworkManager, netplan and ifupdown.
+	debianNetworks = "../../.cache/debian-networks"
 )
 
 // host is a Debian system with systemd as PID 1. Its disk is an overlay on the shared root file system, and survives a
@@ -46,6 +49,7 @@ rm -rf work
 mkdir -p disk work root
 mount -t overlay -o "lowerdir=$1,upperdir=disk,workdir=work,volatile" overlay root
 export SYSTEMD_NSPAWN_API_VFS_WRITABLE=network
+[ -z "${` + vm.Env + `-}" ] || SYSTEMD_NSPAWN_API_VFS_WRITABLE=yes # udev needs that, and can do no harm in a virtual machine
 exec systemd-nspawn --quiet --boot --directory=root --machine="$2" --register=no --keep-unit --console=pipe \
 	--resolv-conf=off --timezone=off --link-journal=no --capability=CAP_NET_ADMIN,CAP_NET_RAW,CAP_SYS_NICE,CAP_IPC_LOCK`
 

@@ -73,6 +73,14 @@ func fill(archive *cpioWriter, o Options, modules []string, initFile, testFile, 
 			}
 		}
 	}
+	for _, f := range o.Files {
+		if err := archive.addFile(inMachine(f), f); err != nil {
+			return err
+		}
+	}
+	if o.Root != "" {
+		work.RootCopy = inMachine(o.Root)
+	}
 	for _, dir := range []string{"/dev", "/proc", "/sys", "/run", "/tmp", task.Dir} {
 		if err := archive.addDir(dir); err != nil {
 			return err
@@ -95,6 +103,14 @@ func fill(archive *cpioWriter, o Options, modules []string, initFile, testFile, 
 		return err
 	}
 	return archive.close()
+}
+
+// inMachine returns the absolute path by which the test binary reaches a file, given the path that it uses on the host.
+func inMachine(path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(task.Dir, path)
 }
 
 // addTree copies the regular files below a host directory into the archive. A missing directory is not an error.

@@ -61,6 +61,9 @@ func (m machine) qemuCommand(ctx context.Context) *exec.Cmd {
 		// The last options save emulation time: no CPU mitigations, no page zeroing, and no clocksource watchdog.
 		"-append", "console=ttyS0 loglevel=5 panic=-1 random.trust_cpu=on mitigations=off init_on_alloc=0 tsc=reliable",
 	}
+	if m.options.Root != "" {
+		args = append(args, "-drive", "if=virtio,format=raw,readonly=on,file="+m.diskFile())
+	}
 	if m.options.Cable == nil {
 		// Each instruction advances the clock by 2 ns, and idle time is skipped. QEMU 7.2 can hang in this mode with several CPUs.
 		args = append(args, "-smp", "1", "-icount", "shift=1,sleep=off")
@@ -76,6 +79,8 @@ func (m machine) qemuCommand(ctx context.Context) *exec.Cmd {
 }
 
 func (m machine) consoleFile() string { return filepath.Join(m.dir, "console.log") }
+
+func (m machine) diskFile() string { return filepath.Join(m.dir, "disk") }
 
 func (m machine) controlFile() string { return filepath.Join(m.dir, "control") }
 

@@ -4,7 +4,9 @@ import (
 	"context"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -37,6 +39,11 @@ type Options struct {
 	// Programs lists host programs, such as "ip", to copy into the machine at the same path, with their shared
 	// libraries.
 	Programs []string
+	// Files lists further files to copy into the machine. The test binary finds them under the same paths, even relative ones.
+	Files []string
+	// Root is an optional directory with a Linux system, given like Files, which becomes the machine's root file system. It also
+	// appears unchanged at that path. The test binary sees the system's programs, and its writes stay in memory.
+	Root string
 	// MemoryMiB is the machine's memory. Zero means 512.
 	MemoryMiB int
 	// Cable is an optional tap device for the machine's eth0, and MAC is that interface's address. A machine with a cable
@@ -87,7 +94,13 @@ func prepare(t *testing.T, o Options) machine {
 	if err := buildImage(t.Context(), kernel, o, dir, image); err != nil {
 		t.Fatal(err)
 	}
-	return machine{kernel: kernel, image: image, dir: dir, options: o}
+	m := machine{kernel: kernel, image: image, dir: dir, options: o}
+	if o.Root != "" {
+		if out, err := exec.CommandContext(t.Context(), "mkfs.ext4", "-q", "-d", o.Root, m.diskFile(), "1G").CombinedOutput(); err != nil {
+			t.Fatalf("pack %s: %v: %s", o.Root, err, out)
+		}
+	}
+	return m
 }
 
 // report turns the results from inside the machine into subtests of t.
@@ -122,6 +135,9 @@ func withDefaults(o Options) Options {
 	}
 	if o.Modules == nil {
 		o.Modules = DefaultModules
+	}
+	if o.Root != "" {
+		o.Modules = slices.Concat(o.Modules, []string{"virtio_pci", "virtio_blk", "overlay"})
 	}
 	return o
 }

@@ -45,6 +45,11 @@ func run() error {
 			return err
 		}
 	}
+	if work.RootCopy != "" {
+		if err := switchRoot(work.RootCopy); err != nil {
+			return fmt.Errorf("use the disk as the root file system: %w", err)
+		}
+	}
 	out, err := os.OpenFile(task.Device, os.O_WRONLY, 0)
 	if err != nil {
 		return err
@@ -83,6 +88,41 @@ func mountAll() error {
 		if err != nil && !errors.Is(err, unix.EBUSY) {
 			return fmt.Errorf("mount %s: %w", m.at, err)
 		}
+	}
+	return nil
+}
+
+// switchRoot puts the system on the disk over the files of the initramfs, and mounts it again at a directory.
+func switchRoot(again string) error {
+	const disk = "/dev/vda"
+	steps := []func() error{
+		func() error { return mount(disk, "/run/system", "ext4", unix.MS_RDONLY, "") },
+		func() error { return mount("memory", "/run/memory", "tmpfs", 0, "size=90%") },
+		func() error {
+			return errors.Join(os.Mkdir("/run/memory/upper", 0o755), os.Mkdir("/run/memory/work", 0o755))
+		},
+		func() error {
+			return mount("root", "/run/root", "overlay", 0, "lowerdir=/run/system:/,upperdir=/run/memory/upper,workdir=/run/memory/work")
+		},
+		func() error { return os.Chdir("/run/root") },
+		func() error { return unix.Mount(".", "/", "", unix.MS_MOVE, "") },
+		func() error { return unix.Chroot(".") },
+		mountAll,
+		func() error { return mount(disk, again, "ext4", unix.MS_RDONLY, "") },
+		func() error { return mount("tmp", "/tmp", "tmpfs", 0, "size=90%") }, // An overlay cannot be the upper layer of another.
+		func() error { return mount("devpts", "/dev/pts", "devpts", 0, "") },
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func mount(source, at, kind string, flags uintptr, options string) error {
+	if err := errors.Join(os.MkdirAll(at, 0o755), unix.Mount(source, at, kind, flags, options)); err != nil {
+		return fmt.Errorf("mount %s: %w", at, err)
 	}
 	return nil
 }

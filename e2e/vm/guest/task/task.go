@@ -19,4 +19,6 @@ type Task struct {
 	Modules []string // files to load, in this order
 	Args    []string // arguments of the test binary
 	Env     []string // its environment
+	// RootCopy is set if the machine's disk has the root file system. It is where that appears again, read-only.
+	RootCopy string
 }
