@@ -3,6 +3,8 @@ package bond
 import (
 	"encoding/json"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -252,5 +254,23 @@ func TestMembersThatTheKernelProbesInVainAreUnusable(t *testing.T) {
 	})
 	if usable := s.Usable(); usable != 0 {
 		t.Errorf("Usable() = %d, want 0", usable)
+	}
+}
+
+// Without validation, the member that the driver marks as down may be the only one that works.
+func TestDiagnoseBlamesNoLinkWithoutValidation(t *testing.T) {
+	s := Status{
+		Name: "bond0", Exists: true, Kind: "bond", Up: true, Carrier: true, Mode: activeBackup, Active: "eth0",
+		Monitor: "arp_interval", ARPTargets: "10.0.0.1", ARPValidate: "none",
+		Members: []MemberStatus{
+			{Name: "eth0", Up: true, Carrier: true, Link: "up", Active: true}, {Name: "eth1", Up: true, Carrier: true, Link: "down"},
+		},
+	}
+	findings := Diagnose(s)
+	if slices.ContainsFunc(findings, func(f Finding) bool { return f.Member != "" }) {
+		t.Errorf("the findings blame a member: %v", findings)
+	}
+	if !slices.ContainsFunc(findings, func(f Finding) bool { return strings.Contains(f.Remedy, "arp_validate") }) {
+		t.Errorf("the findings do not ask for arp_validate: %v", findings)
 	}
 }

@@ -73,6 +73,7 @@ var checkList = api.CheckList{Checks: []api.CheckStatus{
 		Name: "maintenance", What: "file /run/maintenance", Interval: time.Second,
 		Groups: []api.CheckUse{{Group: "web", Weight: 1}}, Nodes: []api.CheckResult{
 			{Node: "n1", State: "ok", Value: -5, Text: "the file contains -5"},
+			{Node: "n2", State: "ok", Broken: true, Text: "its first line is not a number, which counts as 0"},
 		},
 	},
 	{

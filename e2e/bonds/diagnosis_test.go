@@ -34,7 +34,6 @@ bonds:
   primary: eth3
   arp_interval: 200ms
   arp_ip_targets: [10.8.0.100]
-  arp_validate: all
   addresses: [10.8.0.1/24]
 - name: old0
   members: [eth5, eth6]

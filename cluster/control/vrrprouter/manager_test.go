@@ -207,3 +207,16 @@ func TestMismatchOfAnAcceptedAdvert(t *testing.T) {
 		}
 	}
 }
+
+// Another router has taken over during a long stall, and an advert from the old master would make it yield.
+func TestMasterThatOversleptStartsOver(t *testing.T) {
+	for stall, want := range map[time.Duration]vrrp.State{time.Second: vrrp.Master, time.Minute: vrrp.Initialize} {
+		s := newScene(t, clustertest.ClusterOf(t, "a"))
+		r := &router{group: "web", machine: vrrp.NewMachine(configFrom(ownSource))}
+		s.routers["web"] = r
+		s.step(r, vrrp.Inherit{})
+		s.now = s.now.Add(stall)
+		s.deliver(r, nil, advertFrom(outsideSource, 100))
+		clustertest.Diff(t, "state after "+stall.String(), want, r.machine.State())
+	}
+}
