@@ -52,21 +52,36 @@ func inheritanceOf(links ...Link) (all inheritance) {
 	return all
 }
 
-// within returns the part of two inheritances that a bond still has, and that its configuration does not list.
-func (i inheritance) within(more inheritance, bond Link, cfg Config) (kept inheritance) {
+// stillOn returns the part of an inheritance that a bond still has. An IPv6 route is shared if another program has added it to a
+// member again.
+func (i inheritance) stillOn(bond Link) inheritance {
 	has := inheritanceOf(bond)
-	for _, a := range has.Addresses {
-		if (slices.Contains(i.Addresses, a) || slices.Contains(more.Addresses, a)) && !slices.Contains(cfg.Addresses, a) {
-			kept.Addresses = append(kept.Addresses, a)
+	i.Addresses = slices.DeleteFunc(slices.Clone(i.Addresses), func(a netip.Prefix) bool { return !slices.Contains(has.Addresses, a) })
+	i.Routes = slices.DeleteFunc(slices.Clone(i.Routes), func(r inheritedRoute) bool {
+		isShared := slices.ContainsFunc(bond.SharedRoutes, func(shared netlink.Route) bool { return prefixOf(shared.Dst) == r.To })
+		return !isShared && !slices.Contains(has.Routes, r)
+	})
+	return i
+}
+
+// with returns the union of two inheritances, without what a bond's configuration lists or replaces.
+func (i inheritance) with(more inheritance, cfg Config) (all inheritance) {
+	for _, a := range slices.Concat(i.Addresses, more.Addresses) {
+		if !slices.Contains(cfg.Addresses, a) && !slices.Contains(all.Addresses, a) {
+			all.Addresses = append(all.Addresses, a)
 		}
 	}
-	for _, r := range has.Routes {
-		isConfigured := r.To.Bits() == 0 && r.Table == unix.RT_TABLE_MAIN && r.Via.IsValid() && (r.Via == cfg.Gateway || r.Via == cfg.Gateway6)
-		if (slices.Contains(i.Routes, r) || slices.Contains(more.Routes, r)) && !isConfigured {
-			kept.Routes = append(kept.Routes, r)
+	for _, r := range slices.Concat(i.Routes, more.Routes) {
+		gateway := cfg.Gateway
+		if r.To.Addr().Is6() {
+			gateway = cfg.Gateway6
+		}
+		isReplaced := r.To.Bits() == 0 && r.Table == unix.RT_TABLE_MAIN && gateway.IsValid()
+		if !isReplaced && !slices.Contains(all.Routes, r) {
+			all.Routes = append(all.Routes, r)
 		}
 	}
-	return kept
+	return all
 }
 
 // restore adds the addresses and routes to a bond. It goes on after an error, because the host needs whatever still fits.
@@ -105,8 +120,8 @@ func (s Store) inherited() (map[string]inheritance, error) {
 	return readJSON[map[string]inheritance](s.Dir, inheritedFile)
 }
 
-// setInherited stores what the bonds have inherited earlier or just now, as far as they still have it.
-func (s Store) setInherited(configs []Config, moved map[string]inheritance) error {
+// setInherited stores what the bonds have inherited. candidates are the interfaces that were about to join, as they were then.
+func (s Store) setInherited(configs []Config, candidates []Link) error {
 	before, loadErr := s.inherited()
 	after := map[string]inheritance{}
 	for _, c := range configs {
@@ -114,7 +129,8 @@ func (s Store) setInherited(configs []Config, moved map[string]inheritance) erro
 		if err != nil {
 			return err
 		}
-		if kept := before[c.Name].within(moved[c.Name], actual.Link, c); len(kept.Addresses)+len(kept.Routes) > 0 {
+		joined := slices.DeleteFunc(slices.Clone(candidates), func(l Link) bool { return !slices.Contains(actual.Members, l.Name) })
+		if kept := before[c.Name].stillOn(actual.Link).with(inheritanceOf(joined...), c); len(kept.Addresses)+len(kept.Routes) > 0 {
 			after[c.Name] = kept
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -35,7 +34,7 @@ func (m *Monitor) Build(ctx context.Context, configs []Config) error {
 		configs = stored.Working
 		worked = false
 	}
-	moved := aboutToMove(configs)
+	joining := aboutToJoin(configs)
 	for _, c := range configs {
 		_, _, err := m.apply(ctx, c, func(string) {})
 		if err == nil {
@@ -48,7 +47,7 @@ func (m *Monitor) Build(ctx context.Context, configs []Config) error {
 		m.setProblem(c.Name, err.Error())
 		worked = false
 	}
-	m.warnUnsaved(m.store.setInherited(configs, moved))
+	m.warnUnsaved(m.store.setInherited(configs, joining))
 	if worked {
 		m.warnUnsaved(m.store.setWorking(configs))
 	}
@@ -141,7 +140,7 @@ func (m *Monitor) Apply(
 	defer m.changing.Unlock()
 	var steps []PlannedBond
 	var undo []Undo
-	moved := aboutToMove(configs)
+	joining := aboutToJoin(configs)
 	for _, c := range configs {
 		step, rollback, err := m.apply(ctx, c, progress)
 		if err != nil {
@@ -159,7 +158,7 @@ func (m *Monitor) Apply(
 		}
 	}
 	m.set(configs)
-	m.warnUnsaved(m.store.setInherited(configs, moved))
+	m.warnUnsaved(m.store.setInherited(configs, joining))
 	return steps, errors.Join(m.keep(configs), m.Refresh())
 }
 
@@ -192,14 +191,17 @@ func (m *Monitor) apply(ctx context.Context, c Config, progress func(string)) (P
 	return step, undo, err
 }
 
-// aboutToMove returns, by bond, what the members would pass on if the configurations were applied now.
-func aboutToMove(configs []Config) map[string]inheritance {
-	moved := map[string]inheritance{}
+// aboutToJoin returns the members of some configurations that are in no bond yet.
+func aboutToJoin(configs []Config) (links []Link) {
 	for _, c := range configs {
 		actual, _ := observe(c.Name, c.MemberNames()...) // Apply returns the same error.
-		moved[c.Name] = inheritanceOf(slices.Collect(maps.Values(actual.Links))...)
+		for _, name := range c.MemberNames() {
+			if l := actual.Links[name]; l.exists() && l.Master == "" {
+				links = append(links, l)
+			}
+		}
 	}
-	return moved
+	return links
 }
 
 // restoreInherited gives a new bond what it had inherited before the host was booted.

@@ -130,6 +130,8 @@ func (c Config) checkMonitor(p *problems) {
 			p.add("arp_ip_targets", "use IPv4 addresses", "%s is not an IPv4 address", target)
 		case !target.IsGlobalUnicast() && !target.IsLinkLocalUnicast():
 			p.add("arp_ip_targets", "use the address of a neighbour, such as the gateway", "%s cannot reply to ARP", target)
+		case slices.ContainsFunc(c.Addresses, func(own netip.Prefix) bool { return own.Addr() == target }):
+			p.add("arp_ip_targets", "use the address of a neighbour, such as the gateway", "%s is the bond's own address", target)
 		case slices.Contains(c.ARPTargets[:i], target):
 			p.add("arp_ip_targets", "remove one of them", "%s is listed twice", target)
 		}
@@ -204,7 +206,7 @@ func check(cfg Config, actual Actual) []Problem {
 		case link.Master == "" && len(link.Uppers) > 0:
 			p.add("members", fmt.Sprintf("move it to %s first, or remove it", cfg.Name),
 				"%s is the parent of %s, which would stop working", name, link.Uppers[0])
-		case len(link.SharedRoutes) > 0:
+		case link.Master == "" && len(link.SharedRoutes) > 0:
 			p.add("members", "remove that route first, or build the bond with the program that added it",
 				"%s is one of several next hops of the route %s, which cannot move", name, routeText(link.SharedRoutes[0]))
 		case link.Master != "" && link.Master != cfg.Name:

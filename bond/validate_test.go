@@ -141,6 +141,10 @@ func TestValidate(t *testing.T) {
 
 		// Monitoring.
 		{
+			"arp_interval: 100; arp_ip_targets: [192.0.2.5]; addresses: [192.0.2.5/24]",
+			"arp_ip_targets: 192.0.2.5 is the bond's own address; use the address of a neighbour, such as the gateway",
+		},
+		{
 			"arp_interval: 100; arp_ip_targets: [192.0.2.1, 192.0.2.1, 0.0.0.0]",
 			"arp_ip_targets: 192.0.2.1 is listed twice; remove one of them\n" +
 				"arp_ip_targets: 0.0.0.0 cannot reply to ARP; use the address of a neighbour, such as the gateway",

@@ -174,7 +174,7 @@ address1=192.168.1.11/24,192.168.1.1
 route1=10.5.0.0/16,192.168.1.200
 [ipv6]
 method=manual
-address1=fd09::11/64
+address1=fd09::11/64,fd09::1
 `},
 	{"systemd-networkd", []string{"NetworkManager", "networking"}, "etc/netplan/50-eth0.yaml", `
 network:
@@ -182,7 +182,7 @@ network:
   ethernets:
     eth0:
       addresses: [192.168.1.11/24, "fd09::11/64"]
-      routes: [{to: default, via: 192.168.1.1}, {to: 10.5.0.0/16, via: 192.168.1.200}]
+      routes: [{to: default, via: 192.168.1.1}, {to: 10.5.0.0/16, via: 192.168.1.200}, {to: "::/0", via: "fd09::1"}]
     eth1: {dhcp4: true, optional: true}
 `},
 	{"networking", []string{"NetworkManager", "systemd-networkd"}, "etc/network/interfaces", `
@@ -193,6 +193,7 @@ iface eth0 inet static
 	up ip route replace 10.5.0.0/16 via 192.168.1.200
 iface eth0 inet6 static
 	address fd09::11/64
+	gateway fd09::1
 `},
 }
 
@@ -231,10 +232,11 @@ func TestHostsBuildABond(t *testing.T) {
 // checkBond checks that bond0 has both members and everything that eth0 had, and that it reaches the gateway over either link.
 func (h *host) checkBond(when string) {
 	h.Helper()
-	state := h.run("ip -o link show master bond0 up; ip address show dev bond0; ip route get 10.5.0.1; ip route get 198.51.100.1; ip route get fd09::1")
+	state := h.run("ip -o link show master bond0 up; ip address show dev bond0; ip route get 10.5.0.1; ip route get 198.51.100.1; ip route get fd09::1; " +
+		"ip route get 2001:db8::1")
 	for _, want := range []string{
 		": eth0@", ": eth1@", "link/ether " + h.MAC.String() + " brd ff:ff:ff:ff:ff:ff\n    inet ", "192.168.1.11/24", "fd09::11/64",
-		"via 192.168.1.200 dev bond0", "via 192.168.1.1 dev bond0", "dev bond0 proto kernel src fd09::11",
+		"via 192.168.1.200 dev bond0", "via 192.168.1.1 dev bond0", "dev bond0 proto kernel src fd09::11", "via fd09::1 dev bond0",
 	} {
 		if !strings.Contains(state, want) {
 			h.Fatalf("%s, there is no %q in\n%s", when, want, state)
