@@ -205,6 +205,9 @@ func TestMismatchOfAnAcceptedAdvert(t *testing.T) {
 		if got := s.mismatches(); len(got) != 1 || !strings.Contains(got[0].Detail, key) || !strings.Contains(got[0].Detail, "10.0.0.9") {
 			t.Errorf("the conditions are %v, want one that names the router and %s", got, key)
 		}
+		if r.machine.MissesAdvert(time.Now().Add(peer.Interval - time.Millisecond)) {
+			t.Errorf("with another %s, an advert counts as missing before it is due", key)
+		}
 	}
 }
 
