@@ -21,7 +21,7 @@ type loopbackTest struct {
 	runs         int
 	failures     int // runs that have failed since the service last counted as working
 	why          string
-	passedAt     time.Time
+	passedAt     time.Time // when the service last counted as working
 	passingSince time.Time // zero while the runs fail
 
 	// holderCredit is above zero while the checks pass on the holder's loopback address. Each run that fails there uses one up.
@@ -51,13 +51,13 @@ func (t *loopbackTest) ranOnHolder(passes bool, fall int) {
 // a holder that was repaired at the same time has reported it by then.
 func (t *loopbackTest) passed(now time.Time, fall int, settle time.Duration) (isRepaired bool) {
 	t.runs++
-	t.passedAt, t.isBlind = now, false
+	t.isBlind = false
 	if t.passingSince.IsZero() {
 		t.passingSince = now
 	}
 	isRepaired = t.failures >= fall && now.Sub(t.passingSince) > settle
 	if t.failures < fall || isRepaired {
-		t.failures = 0
+		t.failures, t.passedAt = 0, now
 	}
 	return isRepaired
 }
