@@ -178,13 +178,14 @@ func (c *client) compare(history overview.GroupHistory) (complaints []string) {
 			r.From = r.To.Add(-historyResolution)
 		}
 		var overlap time.Duration
+		hasHappened := r.Event != nil && r.Event.Kind == state.EventHolder // Even a move that no client notices has a downtime.
 		for _, o := range c.outages {
 			if !o.from.After(r.To) && !o.to.Before(r.From) {
-				overlap += o.to.Sub(o.from)
+				overlap += o.to.Sub(o.from) // That is zero for a fence that was closed for less than observeInterval.
+				hasHappened = true
 			}
 		}
-		isMove := r.Event != nil && r.Event.Kind == state.EventHolder
-		if (overlap == 0 && !isMove) || r.Duration() > overlap+historyResolution {
+		if !hasHappened || r.Duration() > overlap+historyResolution {
 			complaints = append(complaints, fmt.Sprintf("%s was down for %v, but the history has %v", c, overlap, r.Duration()))
 		}
 	}
