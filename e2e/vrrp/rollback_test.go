@@ -34,7 +34,7 @@ func TestLongMigrationAndRollback(t *testing.T) {
 			m.forgetKeepalived()
 			m.replaceMaster()
 			m.disableVRRP()
-			// Wait three advert intervals, so that the new router cannot continue from its predecessor.
+			// Wait three advert intervals, so that nothing is known from the time before.
 			time.Sleep(3 * time.Second)
 			m.step("roll back step 5", plannedMoveLimit, func() {
 				m.vipctl(web2, "", "apply", "-f", m.specs)

@@ -76,7 +76,7 @@ func (l *lookout) received(now time.Time, p vrrp.Packet, isMember func(netip.Add
 		}
 	case advert.Priority != vrrp.PriorityStop:
 		l.memberAt = now
-		l.memberIsMaster(advert.Priority, isMember)
+		l.memberIsMaster(advert.Priority)
 	}
 }
 
@@ -86,8 +86,15 @@ func isDrop(action vrrp.Action) bool {
 }
 
 // memberIsMaster records that a member advertises a priority. One that yields to an outside router sends a last advert too.
-func (l *lookout) memberIsMaster(priority uint8, isMember func(netip.Addr) bool) {
-	if l.master == nil || l.master.priority < priority || isMember(l.master.packet.Src) {
+func (l *lookout) memberIsMaster(priority uint8) {
+	if l.master == nil || l.master.priority < priority {
+		l.master, l.isCleared = nil, true
+	}
+}
+
+// recognize corrects the lookout if it follows a member, whose first advert can arrive before the report that names its address.
+func (l *lookout) recognize(isMember func(netip.Addr) bool) {
+	if l.master != nil && isMember(l.master.packet.Src) {
 		l.master, l.isCleared = nil, true
 	}
 }

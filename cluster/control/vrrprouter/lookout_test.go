@@ -86,6 +86,10 @@ func TestLookout(t *testing.T) {
 			w.hear(outsideSource, 200)
 			w.hear(memberSource, 128)
 		}, full},
+		"the master turns out to be a member": {func(w *watch) {
+			w.hear(outsideSource, 200)
+			w.recognize(func(netip.Addr) bool { return true })
+		}, 0},
 		"a member outbids": {func(w *watch) {
 			w.hear(outsideSource, 100)
 			w.hear(memberSource, 128)

@@ -90,8 +90,9 @@ func (m *Manager) updatePosts(cluster health.Cluster) {
 		isMaster := r != nil && r.machine.State() == vrrp.Master
 		wasUnsure := p.isUnsure(now)
 		p.listened(now, isMaster || (p.conn != nil && hasLease && !own.IsCutOff(p.group)))
+		p.recognize(isMember)
 		if isMaster {
-			p.memberIsMaster(r.machine.Priority(), isMember)
+			p.memberIsMaster(r.machine.Priority())
 		}
 		if p.isUnsure(now) && p.conn != nil {
 			p.askPeers(cluster, now)
