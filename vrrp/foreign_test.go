@@ -19,7 +19,7 @@ var foreignAdverts = []struct {
 }{
 	{"v3, checksum with pseudo-header, 2.5 s", vrrp.V3, wire4, 2500 * time.Millisecond,
 		[]byte{0x31, 51, 200, 2, 0, 250, 0xdf, 0x77, 192, 168, 1, 101, 192, 168, 1, 100}},
-	{"v3, checksum of the message only, 2.5 s", vrrp.V3, wire4, 2500 * time.Millisecond,
+	{"v3, checksum of the message only, 2.5 s", vrrp.V3, vrrp.Wire{Src: wire4.Src, Dst: wire4.Dst, ChecksumAsV2: true}, 2500 * time.Millisecond,
 		[]byte{0x31, 51, 200, 2, 0, 250, 0x81, 0xb5, 192, 168, 1, 101, 192, 168, 1, 100}},
 	{"v3, reserved bits set", vrrp.V3, wire4, 2500 * time.Millisecond,
 		[]byte{0x31, 51, 200, 2, 0xf0, 250, 0xef, 0x76, 192, 168, 1, 101, 192, 168, 1, 100}},
@@ -43,6 +43,7 @@ func TestForeignAdverts(t *testing.T) {
 			}
 			if tt.version == vrrp.V3 {
 				cfg.Interval = max(time.Second, tt.interval/3) // a far longer interval would be limited
+				cfg.ChecksumAsV2 = tt.wire.ChecksumAsV2        // the other form would be accepted, but reported
 			}
 			packet := vrrp.Packet{Src: tt.wire.Src, Dst: tt.wire.Dst, TTL: vrrp.TTL, Payload: tt.bytes}
 			received := vrrp.Received{Packet: packet}
