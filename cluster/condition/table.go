@@ -54,6 +54,7 @@ const (
 	TCPBlocked      Code = "tcp_blocked"
 	WitnessSlow     Code = "witness_slow"
 	SegmentIsolated Code = "segment_isolated"
+	FramesLost      Code = "frames_lost"
 
 	CheckFailing   Code = "check_failing"
 	CheckBroken    Code = "check_broken"
@@ -373,6 +374,12 @@ var table = []Definition{
 		Code: SegmentIsolated, Severity: Warning,
 		Message: "{node} has a link, but exchanges no frames with the other nodes",
 		Remedy:  "Check the cable, the switch port and its VLAN.",
+	},
+	{
+		Code: FramesLost, Severity: Warning,
+		Message: "Many frames to or from {node} get lost, although the other hosts exchange theirs",
+		Remedy: "Check the cable and the switch port, and the error counters in `ip -s link`. The node holds groups on that " +
+			"interface only if no other node can.",
 	},
 
 	// What a host needs to serve a group.

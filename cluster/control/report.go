@@ -64,6 +64,7 @@ func (c *Control) addProbes(report *health.Report) {
 	report.MissingHellos = segments.MissingHellos
 	report.LossyHellos = segments.LossyHellos
 	report.LosesFrames = segments.LosesFrames
+	report.BadCables = segments.BadCables
 	report.NeighborTests = segments.NeighborTests
 	report.IsolatedOn = map[string]time.Duration{}
 	for iface, since := range segments.IsolatedSince {

@@ -275,6 +275,8 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 			add(condition.InterfaceDown, problem)
 		case report.IsolatedOn[iface] > 0:
 			add(condition.SegmentIsolated, "on "+iface)
+		case slices.Contains(report.BadCables, iface):
+			add(condition.FramesLost, "on "+iface)
 		case report.Degraded[iface].Missing > 0:
 			add(condition.BondDegraded, report.Degraded[iface].Why)
 		}

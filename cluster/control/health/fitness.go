@@ -34,7 +34,7 @@ func (r Report) hasOnlyChecks(view *state.State) bool {
 		}
 	}
 	problems := len(r.GroupProblems) + len(r.Avoided) + len(r.Blackholed) + len(r.NoIPv6) + len(r.Ports) +
-		len(r.IsolatedOn) + len(r.NoTraffic) + len(r.Degraded) + len(r.LosesFrames)
+		len(r.IsolatedOn) + len(r.NoTraffic) + len(r.Degraded) + len(r.LosesFrames) + len(r.BadCables)
 	return problems == 0 && !r.Disk.Hangs
 }
 
@@ -134,6 +134,9 @@ func (r Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
 		// The addresses may still work there, depending on the routes, so the node remains a last resort.
 		if master := r.Ports[name]; master != "" {
 			h.Refused[g.Name] = fmt.Sprintf("its interface %s is a port of %s, which receives its traffic", name, master)
+		}
+		if slices.Contains(r.BadCables, name) {
+			h.Refused[g.Name] = "its link on " + name + " loses many frames"
 		}
 		if _, isolated := r.IsolatedOn[name]; isolated {
 			h.Refused[g.Name] = "it is isolated from the other nodes on its interface " + name

@@ -111,6 +111,8 @@ type Report struct {
 	LossyHellos map[string]map[string]bool `json:"lossy_hellos,omitempty"`
 	// LosesFrames lists the interfaces that keep losing the hellos of all peers.
 	LosesFrames []string `json:"loses_frames,omitempty"`
+	// BadCables lists the interfaces on which the node keeps losing frames while its peers lose none.
+	BadCables []string `json:"bad_cables,omitempty"`
 	// NeighborTests has an entry for each interface on which the hellos do not show who is isolated.
 	NeighborTests map[string]NeighborTest `json:"neighbor_tests,omitempty"`
 	// IsolatedOn maps each interface on which the node is isolated to the time since the interface last worked.

@@ -66,3 +66,26 @@ func isLossy(reports map[string]Report, iface, a, b string) bool {
 	bHearsSome, bMissesSome := reports[b].LossyHellos[iface][a]
 	return aHearsSome || bHearsSome || aMissesSome != bMissesSome
 }
+
+// LosesFramesAlone reports whether this node loses some of the hellos to or from each of its peers on an interface, while two of
+// them lose none. With fewer peers, either end of a link may be at fault.
+func (c Cluster) LosesFramesAlone(iface string, peers []string) bool {
+	if len(peers) < 2 {
+		return false
+	}
+	own := c.Own().LossyHellos[iface]
+	for _, peer := range peers {
+		if !own[peer] && !c.Report(peer).LossyHellos[iface][c.Self] {
+			return false
+		}
+	}
+	reports := c.Current()
+	for i, a := range peers {
+		for _, b := range peers[:i] {
+			if ReceivesHellos(reports, iface, a, b) && ReceivesHellos(reports, iface, b, a) && !isLossy(reports, iface, a, b) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -22,6 +22,10 @@ const (
 	minLoss     = 3
 )
 
+// badCableThreshold is by how many steps the evidence against a cable must prevail before it counts as bad, and for how many it must
+// be absent afterwards. A burst of traffic also loses frames, and would follow the group to its next holder.
+const badCableThreshold = int(20 * time.Second / helloInterval)
+
 // port is the state of an interface on which this node exchanges hellos.
 type port struct {
 	iface  string
@@ -35,6 +39,9 @@ type port struct {
 	workedAt time.Time // when the port was last known to work
 	strikes  int       // consecutive steps with evidence against the port
 	isolated bool      // stays set until there is evidence that the port works
+
+	suspicion   int // from 0 to badCableThreshold
+	hasBadCable bool
 }
 
 func newPort(iface string, socket platform.HelloSocket, now time.Time) *port {
@@ -95,6 +102,19 @@ func (p *port) losesFrames() bool {
 		}
 	}
 	return len(badWindows) > 0 && slices.Min(slices.Collect(maps.Values(badWindows))) >= lossWindows-1
+}
+
+// weighCable records whether the last hellos say that this port alone loses frames.
+func (p *port) weighCable(losesAlone bool) {
+	switch {
+	case !losesAlone:
+		p.suspicion = max(p.suspicion-1, 0)
+	case p.hasBadCable:
+		p.suspicion = badCableThreshold
+	default:
+		p.suspicion++
+	}
+	p.hasBadCable = p.suspicion == badCableThreshold || (p.hasBadCable && p.suspicion > 0)
 }
 
 func countBySender(arrivals [][]string) map[string]int {

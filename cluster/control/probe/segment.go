@@ -67,6 +67,8 @@ type SegmentStatus struct {
 	LossyHellos map[string]map[string]bool
 	// LosesFrames lists the interfaces that keep losing the hellos of all peers, sorted.
 	LosesFrames []string
+	// BadCables lists the interfaces on which this node keeps losing frames while its peers lose none, sorted.
+	BadCables []string
 	// NeighborTests has an entry while a tie is being broken.
 	NeighborTests map[string]health.NeighborTest
 	// IsolatedSince has an entry while this node is isolated: the last time at which the interface is known to have
@@ -248,7 +250,9 @@ func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port)
 			segment[peer] = nil
 		}
 	}
-	p.updateMissing(now, slices.Sorted(maps.Keys(segment)))
+	peers := slices.Sorted(maps.Keys(segment))
+	p.updateMissing(now, peers)
+	p.weighCable(cluster.LosesFramesAlone(p.iface, peers))
 	segment[s.opts.Node] = p.missing
 
 	// The last peer may disappear while the port is isolated, or a new one may not be overdue yet. Neither repairs the port.
@@ -415,6 +419,9 @@ func (s *Segment) publish(cluster health.Cluster) {
 		if p.losesFrames() {
 			status.LosesFrames = append(status.LosesFrames, iface)
 		}
+		if p.hasBadCable {
+			status.BadCables = append(status.BadCables, iface)
+		}
 		if p.tie != nil {
 			status.NeighborTests[iface] = p.tie.test
 		}
@@ -423,6 +430,7 @@ func (s *Segment) publish(cluster health.Cluster) {
 		}
 	}
 	slices.Sort(status.LosesFrames)
+	slices.Sort(status.BadCables)
 	s.mu.Lock()
 	changed := !reflect.DeepEqual(status, s.status)
 	s.status = status

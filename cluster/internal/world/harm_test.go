@@ -33,6 +33,40 @@ func TestStandbyWithABadCableGetsNothing(t *testing.T) {
 	})
 }
 
+// Two other hosts with a clean link between them show whose cable is bad. The holder is replaced once, and gets its group back
+// after the repair.
+func TestHolderWithABadCableIsReplaced(t *testing.T) {
+	need.Time(t)
+	for _, loss := range []float64{0.2, 0.4} {
+		t.Run(fmt.Sprint(loss), func(t *testing.T) {
+			Play(t, Setup{Hosts: 3, Spec: specOf(web())}, func(w *World) {
+				a := w.Host("a")
+				w.Sleep(placementTime)
+				repair := w.DamageCable(a, serviceNetwork, loss)
+				next := w.awaitTakeover("g1", a, 30*time.Second)
+				w.stays("g1", next, 3*time.Minute)
+				if !warns(next, condition.FramesLost, "on "+serviceNetwork) {
+					w.Fail("status does not name the bad cable")
+				}
+				repair()
+				w.awaitHolder("g1", a, recoveryDelay+damping)
+			})
+		})
+	}
+}
+
+// A loss that all hosts share says nothing against the holder.
+func TestBadSwitchMovesNothing(t *testing.T) {
+	need.Time(t)
+	Play(t, Setup{Hosts: 3, Spec: specOf(web())}, func(w *World) {
+		w.Sleep(placementTime)
+		for _, h := range w.hosts {
+			w.DamageCable(h, serviceNetwork, 0.07)
+		}
+		w.stays("g1", w.Host("a"), 3*time.Minute)
+	})
+}
+
 // A preferred host does not take a group back while it can tell, without the address, that its service is still broken.
 func TestServiceIsRetestedOnLoopback(t *testing.T) {
 	need.Time(t)

@@ -11,8 +11,6 @@ type knownFailure struct {
 	defect    string
 	trial     string // a regular expression for the names of the trials that show the defect
 	complaint string // a regular expression for what the judge says in them
-
-	isRare bool // the single events need not show it
 }
 
 var knownFailures = []knownFailure{
@@ -20,12 +18,6 @@ var knownFailures = []knownFailure{
 		defect:    "A group depends on the cluster's network although it uses another one",
 		trial:     `mgmt0|^two networks.*eth0`,
 		complaint: `was held by [a-z,]+$|was down for .* want at most`,
-	},
-	{
-		defect:    "A holder with a bad cable keeps its groups, even if three hosts could tell that the cable is its own",
-		trial:     `^learner.*eth0 loses 40 percent`,
-		complaint: `was down for [0-9.]+ms after .* had healed`,
-		isRare:    true,
 	},
 }
 
@@ -52,7 +44,7 @@ func (w *World) complain(tr trial, complaints []string) {
 // checkKnownFailuresRemain fails if the list has an entry that no single event has needed, although one should.
 func checkKnownFailuresRemain(t *testing.T) {
 	for _, k := range knownFailures {
-		if !failuresSeen[k.defect] && !k.isRare {
+		if !failuresSeen[k.defect] {
 			t.Errorf("no trial shows this failure any more, so delete it from the list: %s", k.defect)
 		}
 	}

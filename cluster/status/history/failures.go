@@ -55,6 +55,9 @@ func (f failures) addHost(view *state.State, node string, report health.Report) 
 			f.add("interface "+iface, problem)
 		}
 	}
+	for _, iface := range report.BadCables {
+		f.add("interface "+iface, "it loses many frames")
+	}
 	for iface := range report.IsolatedOn {
 		f.add("interface "+iface, "it has a carrier, but is cut off from the network")
 	}
