@@ -10,7 +10,6 @@ import (
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/rotation"
 	"vipd/cluster/core/signing"
@@ -18,6 +17,7 @@ import (
 	"vipd/cluster/core/trust"
 	"vipd/cluster/platform"
 	"vipd/cluster/status"
+	"vipd/cluster/uptime"
 	"vipd/cluster/wiring"
 	"vipd/storage"
 )
@@ -44,7 +44,7 @@ type Member struct {
 type Lease interface {
 	HasLease() bool
 	Status() lease.Status
-	ExtendUntil(end promise.Instant)
+	ExtendUntil(end uptime.Instant)
 	AdoptionPending() bool
 }
 
@@ -55,7 +55,7 @@ type Local interface {
 	ActiveGroups() map[string]uint64
 	ReleaseGroups(ctx context.Context, progress api.Progress) error
 	FenceTimeLeft() time.Duration
-	KeptUntil() promise.Instant
+	KeptUntil() uptime.Instant
 	DroppedPackets() map[string]uint64
 	TokenPeers() []storage.Peer
 }

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/uptime"
 	hostclock "vipd/vip/clock"
 )
 
@@ -89,7 +89,7 @@ func (r holdRequest) validate() error {
 
 // awaitExtendedLease records the extension in the replicated state, so that the leader postpones changes of the
 // voters, and then waits until a quorum has granted it and the fence has been extended.
-func (h handler) awaitExtendedLease(ctx context.Context, duration time.Duration, until promise.Instant) error {
+func (h handler) awaitExtendedLease(ctx context.Context, duration time.Duration, until uptime.Instant) error {
 	extend := &state.ExtendLease{Node: h.Self.Node, Lease: duration}
 	if self := h.Self.EntryIn(h.Replica.View()); self != nil {
 		// The promises for an earlier, longer hold are still valid.

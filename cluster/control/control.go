@@ -33,8 +33,8 @@ import (
 	"vipd/cluster/control/vrrprouter"
 	"vipd/cluster/core"
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/vip"
@@ -249,10 +249,10 @@ func (c *Control) Run(ctx context.Context) error {
 }
 
 // Receive handles datagrams from other members. It does not block.
-func (c *Control) Receive(messages []promise.Message) {
+func (c *Control) Receive(messages []wire.Message) {
 	for _, message := range messages {
 		switch message := message.(type) {
-		case promise.ReportMessage:
+		case wire.Report:
 			c.Health.Receive(message)
 		}
 	}

@@ -25,14 +25,15 @@ import (
 	"vipd/cluster/core/membership"
 	"vipd/cluster/core/mesh"
 	"vipd/cluster/core/progress"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/rotation"
 	"vipd/cluster/core/signing"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/storage"
 )
 
@@ -40,7 +41,7 @@ import (
 type Core struct {
 	Self     state.Identity
 	Clock    platform.Clock
-	OpenedAt promise.Instant
+	OpenedAt uptime.Instant
 	Identity storage.Identity // as it was on disk when the Core was opened
 	Log      *slog.Logger
 	// Fatal receives an error after which the member has to stop.
@@ -85,7 +86,7 @@ type Core struct {
 	metrics     prometheus.Registerer
 	initProfile *state.Profile // the profile of the cluster to create, or nil if it exists
 	hadState    bool           // the stores were not empty when they were opened
-	onMessages  func([]promise.Message)
+	onMessages  func([]wire.Message)
 	silenced    atomic.Bool    // see Network.Silence
 	changes     []*loop.Topic  // everything that a command may wait for
 	opened      []func() error // closers, called in reverse order
@@ -259,7 +260,7 @@ func (c *Core) openMembership() {
 
 // Start starts gossip and Raft. From then on the components receive datagrams and commits, and act on them once they
 // run. onMessages gets every datagram after the core has handled it, and must not block.
-func (c *Core) Start(onMessages func([]promise.Message)) error {
+func (c *Core) Start(onMessages func([]wire.Message)) error {
 	c.onMessages = onMessages
 	if err := c.Gossip.Start(c.receive); err != nil {
 		return err

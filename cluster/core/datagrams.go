@@ -4,14 +4,14 @@ import (
 	"maps"
 	"slices"
 
-	"vipd/cluster/core/promise"
+	"vipd/cluster/core/wire"
 )
 
 // receive passes datagrams to the components, and drops those that it cannot parse.
 func (c *Core) receive(datagrams [][]byte) {
-	var messages []promise.Message
+	var messages []wire.Message
 	for _, data := range datagrams {
-		message, err := promise.ParseMessage(data)
+		message, err := wire.Parse(data)
 		if err != nil {
 			c.Log.Debug("ignored a datagram", "error", err)
 			continue
@@ -23,7 +23,7 @@ func (c *Core) receive(datagrams [][]byte) {
 	}
 	c.Lease.Receive(messages...) // This comes first, so that no renewal waits for another message to be decoded.
 	for _, message := range messages {
-		if message, isProgress := message.(promise.ProgressMessage); isProgress {
+		if message, isProgress := message.(wire.Progress); isProgress {
 			c.Progress.Receive(message)
 		}
 	}
@@ -31,7 +31,7 @@ func (c *Core) receive(datagrams [][]byte) {
 }
 
 // broadcast sends a message to all other members.
-func (c *Core) broadcast(message promise.Message) {
+func (c *Core) broadcast(message wire.Message) {
 	members := slices.Sorted(maps.Keys(c.View().Nodes))
 	c.Peers.SendTo(slices.DeleteFunc(members, func(name string) bool { return name == c.Self.Node }), message)
 }
@@ -40,8 +40,8 @@ func (c *Core) broadcast(message promise.Message) {
 type leaseSender struct{ core *Core }
 
 // Send sends a message, unless it is a renewal and the node is silenced.
-func (s leaseSender) Send(to string, message promise.Message) {
-	renewal, isRenewal := message.(promise.RenewMessage)
+func (s leaseSender) Send(to string, message wire.Message) {
+	renewal, isRenewal := message.(wire.Renewal)
 	switch {
 	case !isRenewal:
 		s.core.Peers.Send(to, message)
@@ -53,7 +53,7 @@ func (s leaseSender) Send(to string, message promise.Message) {
 // network implements Network.
 type network struct{ core *Core }
 
-func (n network) SendReport(report promise.ReportMessage) {
+func (n network) SendReport(report wire.Report) {
 	switch c := n.core; {
 	case c.silenced.Load():
 	case c.View().Cluster == "" && c.hadState && c.Clock.Now().Sub(c.OpenedAt) > aloneAfter:
@@ -64,7 +64,7 @@ func (n network) SendReport(report promise.ReportMessage) {
 	}
 }
 
-func (n network) SendReportTo(nodes []string, report promise.ReportMessage) {
+func (n network) SendReportTo(nodes []string, report wire.Report) {
 	if !n.core.silenced.Load() {
 		n.core.Peers.SendTo(nodes, report)
 	}

@@ -11,8 +11,10 @@ import (
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
 	"vipd/cluster/script"
+	"vipd/cluster/uptime"
 	"vipd/vip"
 	"vipd/vip/announce"
 )
@@ -97,7 +99,7 @@ type Gate interface {
 	Granted() map[netip.Addr]lease.Grant
 	Permits(ip netip.Addr, withoutLease bool) bool
 	Serves(ip netip.Addr) bool
-	Deadline() promise.Instant
+	Deadline() uptime.Instant
 	Enforced() bool
 	Kept() bool
 	RemovedWithin(time.Duration) bool
@@ -136,9 +138,9 @@ type Disk interface {
 // Network sends datagrams, or drops them.
 type Network interface {
 	// SendReport sends a health report to all other members.
-	SendReport(promise.ReportMessage)
+	SendReport(wire.Report)
 	// SendReportTo sends a health report to the named members.
-	SendReportTo(nodes []string, report promise.ReportMessage)
+	SendReportTo(nodes []string, report wire.Report)
 	// Silence drops this node's outgoing renewals and reports, or stops doing so. To its peers, a silent node looks like one
 	// that has failed, except that it still votes and grants leases.
 	Silence(bool)

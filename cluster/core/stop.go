@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 	"vipd/storage"
 	"vipd/vip"
 )
@@ -36,7 +36,7 @@ func (c *Core) AnnounceStop(ctx context.Context) error {
 //
 // The lease alone does not tell. Any quorum of the voters extends the lease, but an address lasts only as long as the
 // voters that grant that very address have extended theirs, and a voter may lag behind the log or grant it to another node.
-func (c *Core) KeptUntil() promise.Instant {
+func (c *Core) KeptUntil() uptime.Instant {
 	until := c.Lease.Status().Expiry
 	if len(c.server.OnHost()) > 0 {
 		until = min(until, c.Gate.ArmedUntil())

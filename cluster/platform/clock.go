@@ -7,13 +7,13 @@ package platform
 import (
 	"time"
 
-	"vipd/cluster/core/promise"
+	"vipd/cluster/uptime"
 	"vipd/vip/clock"
 )
 
 // Clock is the monotonic clock by which leases are measured.
 type Clock interface {
-	Now() promise.Instant
+	Now() uptime.Instant
 	// NewTimer returns a stopped timer. The caller closes it.
 	NewTimer() (Timer, error)
 	// NewResumeTimer returns a timer that fires when the machine resumes after a suspension. It may also fire at other
@@ -27,7 +27,7 @@ type Clock interface {
 // Timer fires once for each Set. It may be early or late by up to a ninth of the delay, so the caller must read the
 // clock and set the timer again if it was early.
 type Timer interface {
-	// Set schedules the timer for a [promise.Instant], replacing any earlier one. If that time has passed, the timer
+	// Set schedules the timer for a [uptime.Instant], replacing any earlier one. If that time has passed, the timer
 	// fires at once. Set returns os.ErrClosed after Close.
 	Set(at int64) error
 	// Wait calls fired each time the timer fires, until the timer is closed.
@@ -37,7 +37,7 @@ type Timer interface {
 
 // Alarm tells another process when a deadline has passed, like [clock.Alarm].
 type Alarm interface {
-	// Set makes the alarm ring no later than a [promise.Instant], instead of at the previous one. It never blocks.
+	// Set makes the alarm ring no later than a [uptime.Instant], instead of at the previous one. It never blocks.
 	Set(by int64) error
 }
 
@@ -61,7 +61,7 @@ func HostClock() Clock { return hostClock{} }
 
 type hostClock struct{}
 
-func (hostClock) Now() promise.Instant           { return promise.Instant(clock.Now()) }
+func (hostClock) Now() uptime.Instant            { return uptime.Instant(clock.Now()) }
 func (hostClock) NewTimer() (Timer, error)       { return clock.NewTimer() }
 func (hostClock) NewResumeTimer() (Timer, error) { return clock.NewResumeTimer() }
 func (hostClock) Suspended() time.Duration       { return clock.Suspended() }

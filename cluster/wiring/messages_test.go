@@ -15,6 +15,7 @@ import (
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/rotation"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/spec"
 	"vipd/e2e/frozen"
 	"vipd/storage"
@@ -23,11 +24,11 @@ import (
 // messages are the types that must stay compatible between versions: those that nodes exchange, what a daemon leaves to its
 // successor in a restart-hold, and the JSON output of vipctl. A method stands for its request and its response.
 var messages = map[string]any{
-	"datagram/renew":          promise.RenewMessage{},
-	"datagram/renew/response": promise.RenewResponse{},
-	"datagram/voters":         promise.SendVoters{},
-	"datagram/report":         promise.ReportMessage{},
-	"datagram/progress":       promise.ProgressMessage{},
+	"datagram/renew":          wire.Renewal{},
+	"datagram/renew/response": wire.Response{},
+	"datagram/voters":         wire.Voters{},
+	"datagram/report":         wire.Report{},
+	"datagram/progress":       wire.Progress{},
 	"progress":                progress.Progress{},
 	"report":                  health.Report{},
 	"gossip":                  mesh.MemberMeta{},

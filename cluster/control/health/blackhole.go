@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 )
 
 // Blackhole records that no prober could reach a group while this node held it. The node remembers that until it holds
@@ -31,13 +31,13 @@ type blackholes map[string]*blackholeState
 type blackholeState struct {
 	Blackhole
 	probation    Probation
-	hasEnded     bool            // the verdict no longer counts, and only the probation remains
-	failingSince promise.Instant // zero unless the group is unreachable here now
-	passingSince promise.Instant // zero unless the group is here and no probe fails
+	hasEnded     bool           // the verdict no longer counts, and only the probation remains
+	failingSince uptime.Instant // zero unless the group is unreachable here now
+	passingSince uptime.Instant // zero unless the group is here and no probe fails
 }
 
 // update applies the current probe results and returns the entries for this node's report.
-func (b blackholes) update(view *state.State, self string, reports map[string]Report, now promise.Instant) map[string]Blackhole {
+func (b blackholes) update(view *state.State, self string, reports map[string]Report, now uptime.Instant) map[string]Blackhole {
 	verdicts := ProbeVerdicts(view, reports)
 	maps.DeleteFunc(verdicts, func(_ string, verdict *ProbeVerdict) bool { return verdict.Holder != self })
 	// A retest has to be passed, so even a verdict that a lossy link makes doubtful counts then.
@@ -92,7 +92,7 @@ func (b blackholes) update(view *state.State, self string, reports map[string]Re
 }
 
 // waiting returns the groups whose verdict has ended, but for which this node must not ask for a retest yet.
-func (b blackholes) waiting(view *state.State, now promise.Instant) (groups []string) {
+func (b blackholes) waiting(view *state.State, now uptime.Instant) (groups []string) {
 	for group, entry := range b {
 		if entry.hasEnded && entry.probation.IsWaiting(view.Groups[group], now) {
 			groups = append(groups, group)
@@ -109,7 +109,7 @@ func lacksProber(view *state.State, reports map[string]Report, group *state.Grou
 }
 
 // detect records that a group is unreachable on this node.
-func (b blackholes) detect(group string, generation uint64, verdict *ProbeVerdict, now promise.Instant) {
+func (b blackholes) detect(group string, generation uint64, verdict *ProbeVerdict, now uptime.Instant) {
 	known := cmp.Or(b[group], &blackholeState{})
 	b[group] = &blackholeState{
 		Blackhole:    Blackhole{Generation: generation, Why: verdict.String(), Everywhere: len(verdict.BlackholedOn) > 0},

@@ -9,9 +9,9 @@ import (
 
 	"vipd/cluster/control/check"
 	"vipd/cluster/control/placement"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/uptime"
 )
 
 // MaxReportAge is how long a report counts as current. Two reports in a row may be lost.
@@ -22,7 +22,7 @@ const MaxReportAge = 3 * loop.Tick
 // with each other.
 type Cluster struct {
 	Self  string // the name of the node that knows this
-	Now   promise.Instant
+	Now   uptime.Instant
 	State *state.State
 	// HealthVersion grows whenever a report changes in a way that matters for placement.
 	HealthVersion uint64
@@ -53,7 +53,7 @@ func (c Cluster) Reports() iter.Seq2[string, *Report] {
 }
 
 // ReportedAt returns when the report of a node last arrived, or 0 if the node has never reported.
-func (c Cluster) ReportedAt(node string) promise.Instant { return c.reports[node].at }
+func (c Cluster) ReportedAt(node string) uptime.Instant { return c.reports[node].at }
 
 // HasReported reports whether a report from a node has ever arrived.
 func (c Cluster) HasReported(node string) bool { return c.reports[node].Report != nil }

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 )
 
@@ -17,9 +17,9 @@ func TestUDPUnreachable(t *testing.T) {
 	reporter, _ := reporterOf(view, part(func(r *Report) { r.UDPUnreachable = []string{"b", "x"} }))
 	reporter.report()
 	r := reporter.opts.Store
-	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "r-b", Seq: 1, Body: []byte(`{"udp_unreachable":["c"]}`)})
-	r.Receive(promise.ReportMessage{Node: "c", Incarnation: "r-c", Seq: 1, Body: []byte(`{"udp_unreachable":["a"]}`)})
-	r.Receive(promise.ReportMessage{Node: "x", Incarnation: "r-x", Seq: 1, Body: []byte(`{"udp_unreachable":["a"]}`)})
+	r.Receive(wire.Report{Node: "b", Incarnation: "r-b", Seq: 1, Body: []byte(`{"udp_unreachable":["c"]}`)})
+	r.Receive(wire.Report{Node: "c", Incarnation: "r-c", Seq: 1, Body: []byte(`{"udp_unreachable":["a"]}`)})
+	r.Receive(wire.Report{Node: "x", Incarnation: "r-x", Seq: 1, Body: []byte(`{"udp_unreachable":["a"]}`)})
 	old := r.reports["c"]
 	old.at = old.at.Add(-time.Minute)
 	r.reports["c"] = old

@@ -6,14 +6,14 @@ import (
 	"encoding/json"
 	"sync"
 
-	"vipd/cluster/core/promise"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/spec"
 )
 
 // Limits on the size of a report's JSON, in bytes.
 const (
-	maxPlain    = 1100                       // fits into one frame, even in a tunnel
-	maxPacked   = promise.MaxDatagram - 1000 // leaves room for the headers of the datagram
+	maxPlain    = 1100                    // fits into one frame, even in a tunnel
+	maxPacked   = wire.MaxDatagram - 1000 // leaves room for the headers of the datagram
 	maxUnpacked = 4 << 20
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/platform"
 )
@@ -20,9 +20,9 @@ func TestReportAboutAThousandGroupsFits(t *testing.T) {
 		a.Holds[group] = uint64(i)
 		a.GroupProblems[group] = "it cannot run VRRP: " + strings.Repeat("for a reason ", 15)
 	}
-	message := promise.ReportMessage{Node: "n1", Incarnation: "r", Seq: 1, Body: a.encode()}
-	if size := len(promise.MarshalMessage(message)); size > promise.MaxDatagram {
-		t.Errorf("the datagram has %d bytes, want at most %d", size, promise.MaxDatagram)
+	message := wire.Report{Node: "n1", Incarnation: "r", Seq: 1, Body: a.encode()}
+	if size := len(wire.Marshal(message)); size > wire.MaxDatagram {
+		t.Errorf("the datagram has %d bytes, want at most %d", size, wire.MaxDatagram)
 	}
 	view := clusterOf(t, 5)
 	r := NewStore("n0", platform.HostClock(), func() *state.State { return view })

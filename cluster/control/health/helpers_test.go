@@ -5,21 +5,21 @@ import (
 	"sync/atomic"
 
 	"vipd/bond"
-	"vipd/cluster/core/promise"
+	"vipd/cluster/core/wire"
 	"vipd/vip"
 )
 
 // broadcasts records the reports that a node sends.
-type broadcasts []promise.ReportMessage
+type broadcasts []wire.Report
 
-func (b *broadcasts) SendReport(m promise.ReportMessage)         { *b = append(*b, m) }
-func (*broadcasts) SendReportTo([]string, promise.ReportMessage) {}
+func (b *broadcasts) SendReport(m wire.Report)         { *b = append(*b, m) }
+func (*broadcasts) SendReportTo([]string, wire.Report) {}
 
 // reportCounter counts the reports of a Reporter that runs in another goroutine.
 type reportCounter struct{ atomic.Int32 }
 
-func (c *reportCounter) SendReport(promise.ReportMessage)             { c.Add(1) }
-func (c *reportCounter) SendReportTo([]string, promise.ReportMessage) { c.Add(1) }
+func (c *reportCounter) SendReport(wire.Report)             { c.Add(1) }
+func (c *reportCounter) SendReportTo([]string, wire.Report) { c.Add(1) }
 
 // fakeHost has fixed interfaces, or fails to list them.
 type fakeHost struct {

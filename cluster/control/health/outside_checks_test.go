@@ -6,8 +6,8 @@ import (
 
 	"vipd/cluster/control/check"
 	"vipd/cluster/control/placement"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 )
 
@@ -40,7 +40,7 @@ func TestFailingCheckByAbout(t *testing.T) {
 			r := storeOf(view)
 			for node, result := range map[string]string{"a": tt.a, "b": tt.b, "c": tt.c} {
 				body := `{"interfaces":{"eth0":""},"checks":{"x":{"state":` + result + `}}}`
-				r.Receive(promise.ReportMessage{Node: node, Incarnation: "r-" + node, Seq: 1, Body: []byte(body)})
+				r.Receive(wire.Report{Node: node, Incarnation: "r-" + node, Seq: 1, Body: []byte(body)})
 			}
 			g := view.Groups["web"]
 			eligible, lacksRole, failing := set(), set(), set()

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"vipd/cluster/core/promise"
+	"vipd/cluster/core/wire"
 )
 
 // Some networks drop IP fragments, so a report that exceeds a frame travels in several datagrams. The body of each begins with
@@ -16,12 +16,12 @@ const (
 )
 
 // split returns the datagrams that carry a report.
-func split(report promise.ReportMessage) []promise.ReportMessage {
+func split(report wire.Report) []wire.Report {
 	chunks := slices.Collect(slices.Chunk(report.Body, maxPlain))
 	if len(chunks) <= 1 || len(chunks) > maxPieces {
-		return []promise.ReportMessage{report}
+		return []wire.Report{report}
 	}
-	pieces := make([]promise.ReportMessage, len(chunks))
+	pieces := make([]wire.Report, len(chunks))
 	for i, chunk := range chunks {
 		pieces[i] = report
 		pieces[i].Body = append([]byte{pieceMark, byte(i), byte(len(chunks))}, chunk...)
@@ -39,7 +39,7 @@ type partialReport struct {
 }
 
 // add returns the whole body of a report once its last piece has arrived, and nil before that.
-func (p partialReports) add(m promise.ReportMessage) []byte {
+func (p partialReports) add(m wire.Report) []byte {
 	if len(m.Body) <= pieceHeader || m.Body[0] != pieceMark {
 		return m.Body
 	}

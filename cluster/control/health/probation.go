@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"vipd/cluster/control/placement"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 )
 
 const (
@@ -21,12 +21,12 @@ const (
 // another one by preempting.
 type Probation struct {
 	generation uint64 // of the last assignment under which the group failed
-	failedAt   promise.Instant
+	failedAt   uptime.Instant
 	repeats    int // how many earlier tenures have failed in a row
 }
 
 // Failed returns the probation of a group that is failing on this node now.
-func (p Probation) Failed(generation uint64, now promise.Instant) Probation {
+func (p Probation) Failed(generation uint64, now uptime.Instant) Probation {
 	if p.failedAt != 0 && p.generation != generation {
 		p.repeats++
 	}
@@ -34,15 +34,15 @@ func (p Probation) Failed(generation uint64, now promise.Instant) Probation {
 }
 
 // Extended returns the probation of a failure that has gone on until now.
-func (p Probation) Extended(now promise.Instant) Probation { return p.Failed(p.generation, now) }
+func (p Probation) Extended(now uptime.Instant) Probation { return p.Failed(p.generation, now) }
 
 // HasVerdict reports whether the last failure of a group still counts against the node.
-func (p Probation) HasVerdict(g *state.Group, now promise.Instant) bool {
+func (p Probation) HasVerdict(g *state.Group, now uptime.Instant) bool {
 	return p.failedAt != 0 && now.Sub(p.failedAt) < ProbationTime(g)
 }
 
 // IsWaiting reports whether it is too early to test the node with a group again.
-func (p Probation) IsWaiting(g *state.Group, now promise.Instant) bool {
+func (p Probation) IsWaiting(g *state.Group, now uptime.Instant) bool {
 	const maxDoublings = 10
 	wait := max(ProbationTime(g), min(ProbationTime(g)<<min(p.repeats, maxDoublings), maxProbation))
 	return p.failedAt != 0 && now.Sub(p.failedAt) < wait

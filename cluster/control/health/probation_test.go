@@ -4,15 +4,15 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/uptime"
 )
 
 // Every verdict ends after the damping time. Only the wait before the next retest grows.
 func TestProbation(t *testing.T) {
 	g := clustertest.Group("web", "10.0.0.1/24")
 	var p Probation
-	now := promise.Instant(1)
+	now := uptime.Instant(1)
 	for generation, wait := range []time.Duration{time.Minute, 2 * time.Minute, 4 * time.Minute} {
 		p = p.Failed(uint64(generation), now)
 		p = p.Failed(uint64(generation), now) // The same tenure counts once.

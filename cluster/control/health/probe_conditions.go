@@ -4,8 +4,8 @@ import (
 	"maps"
 	"net/netip"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/loop"
+	"vipd/cluster/uptime"
 )
 
 // retestTime is how long a prober takes to repeat all the probes on which a failure rests, and to report the result. It probes
@@ -21,9 +21,9 @@ const VerdictTime = retestTime + 3*loop.Tick
 // Probes also fail while this node is not serving, and while the prober is cut off, and the prober may report such a failure
 // later. A verdict keeps a group from this node for good, so it must not rest on such a report.
 type probeConditions struct {
-	updatedAt      promise.Instant
-	servedSince    map[string]promise.Instant // by group
-	connectedSince map[string]promise.Instant // by node that has a lease and exchanges reports with this one
+	updatedAt      uptime.Instant
+	servedSince    map[string]uptime.Instant // by group
+	connectedSince map[string]uptime.Instant // by node that has a lease and exchanges reports with this one
 }
 
 // update records this node's new report, the groups that this node is serving, and the current reports of all nodes.
@@ -35,14 +35,14 @@ func (c *probeConditions) update(cluster Cluster, own Report, served []string, r
 	if wasStalled || wasFenced {
 		before = probeConditions{}
 	}
-	since := func(known map[string]promise.Instant, name string) promise.Instant {
+	since := func(known map[string]uptime.Instant, name string) uptime.Instant {
 		if at, found := known[name]; found {
 			return at
 		}
 		return now
 	}
 
-	*c = probeConditions{updatedAt: now, servedSince: map[string]promise.Instant{}, connectedSince: map[string]promise.Instant{}}
+	*c = probeConditions{updatedAt: now, servedSince: map[string]uptime.Instant{}, connectedSince: map[string]uptime.Instant{}}
 	for _, group := range served {
 		c.servedSince[group] = since(before.servedSince, group)
 	}
@@ -69,7 +69,7 @@ func (c *probeConditions) withoutStaleFailures(cluster Cluster, reports map[stri
 }
 
 // wasRetested reports whether a prober had enough time to probe a group under good conditions when its report arrived.
-func (c *probeConditions) wasRetested(group, prober string, reportedAt promise.Instant) bool {
+func (c *probeConditions) wasRetested(group, prober string, reportedAt uptime.Instant) bool {
 	servedSince, isServed := c.servedSince[group]
 	connectedSince, isConnected := c.connectedSince[prober]
 	return isServed && isConnected && reportedAt.Sub(max(servedSince, connectedSince)) >= retestTime

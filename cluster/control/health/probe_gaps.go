@@ -4,9 +4,9 @@ import (
 	"maps"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/uptime"
 )
 
 // firstProbeTime is how long a node that has become a prober may take to send its first probe.
@@ -17,12 +17,12 @@ const firstProbeTime = 3 * loop.Tick
 type probeGaps map[string]probeGap
 
 type probeGap struct {
-	from  promise.Instant
-	until promise.Instant // 0 while the gap lasts
+	from  uptime.Instant
+	until uptime.Instant // 0 while the gap lasts
 }
 
 // update starts and ends gaps according to the current reports.
-func (g probeGaps) update(view *state.State, self string, reports map[string]Report, now promise.Instant) {
+func (g probeGaps) update(view *state.State, self string, reports map[string]Report, now uptime.Instant) {
 	interfaces := view.Catalog().ByInterface
 	maps.DeleteFunc(g, func(iface string, _ probeGap) bool { return interfaces[iface] == nil })
 	for iface := range interfaces {
@@ -38,7 +38,7 @@ func (g probeGaps) update(view *state.State, self string, reports map[string]Rep
 }
 
 // extend returns for how long a group may have been unreachable, given for how long its probes have been failing.
-func (g probeGaps) extend(group *state.Group, failingFor time.Duration, now promise.Instant) time.Duration {
+func (g probeGaps) extend(group *state.Group, failingFor time.Duration, now uptime.Instant) time.Duration {
 	longest := failingFor
 	for _, address := range group.Addresses {
 		gap, known := g[address.Interface]

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/uptime"
 )
 
 var webAddress = netip.MustParseAddr("10.0.0.1")
@@ -128,7 +128,7 @@ func TestVerdict(t *testing.T) {
 func TestBlackholedGroupMovesOnce(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")
 	first, second := blackholes{}, blackholes{}
-	var now promise.Instant
+	var now uptime.Instant
 	step := func(what string, aRefused, bRefused, aDamped, bDamped bool) {
 		t.Helper()
 		now = now.Add(time.Second)
@@ -177,7 +177,7 @@ func TestBlackholeIsRememberedUntilReachable(t *testing.T) {
 	memory.update(view, "a", reports, 1)
 	reports["b"], reports["c"] = withoutFailedProbes(reports["b"]), withoutFailedProbes(reports["c"])
 	remembered := func(now time.Duration) int {
-		return len(memory.update(view, "a", reports, promise.Instant(now)))
+		return len(memory.update(view, "a", reports, uptime.Instant(now)))
 	}
 	for range 2 {
 		view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"))

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/platform"
 )
@@ -48,5 +48,5 @@ func deliver(t *testing.T, r *Store, from string, report Report) {
 	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
 	lastSeq++
-	r.Receive(promise.ReportMessage{Node: from, Incarnation: "r-" + from, Seq: lastSeq, Body: body})
+	r.Receive(wire.Report{Node: from, Incarnation: "r-" + from, Seq: lastSeq, Body: body})
 }

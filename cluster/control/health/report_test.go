@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
 	"vipd/vip"
@@ -174,7 +174,7 @@ func TestStaleReportsAreIgnored(t *testing.T) {
 	receive := func(incarnation string, seq uint64, unfit string) {
 		body, err := json.Marshal(Report{Unfit: unfit})
 		clustertest.Check(t, err)
-		r.Receive(promise.ReportMessage{Node: "b", Incarnation: incarnation, Seq: seq, Body: body})
+		r.Receive(wire.Report{Node: "b", Incarnation: incarnation, Seq: seq, Body: body})
 	}
 	for _, c := range []struct {
 		name, incarnation string
@@ -199,7 +199,7 @@ func TestStaleReportsAreIgnored(t *testing.T) {
 		clustertest.Diff(t, c.name, want, after.Unfit)
 	}
 	before := r.Cluster().Report("b")
-	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "r9", Seq: 9, Body: []byte("{")})
+	r.Receive(wire.Report{Node: "b", Incarnation: "r9", Seq: 9, Body: []byte("{")})
 	after := r.Cluster().Report("b")
 	clustertest.Diff(t, "after a malformed report", before, after)
 }
@@ -209,7 +209,7 @@ func TestReportsOfACopyDoNotPrevail(t *testing.T) {
 	r := storeOf(clustertest.ClusterOf(t, "a", "b"))
 	original := clustertest.ProcessOf("b").Incarnation
 	for seq, incarnation := range []string{original, "copy", original, "copy"} {
-		r.Receive(promise.ReportMessage{Node: "b", Incarnation: incarnation, Seq: uint64(seq + 1), Body: []byte("{}")})
+		r.Receive(wire.Report{Node: "b", Incarnation: incarnation, Seq: uint64(seq + 1), Body: []byte("{}")})
 	}
 	clustertest.Diff(t, "the process that counts", original, r.Cluster().Report("b").Incarnation)
 }
@@ -217,7 +217,7 @@ func TestReportsOfACopyDoNotPrevail(t *testing.T) {
 // A repetition resets the age of a report.
 func TestRepetitionKeepsAReportCurrent(t *testing.T) {
 	r := storeOf(clustertest.ClusterOf(t, "a", "b"))
-	report := promise.ReportMessage{
+	report := wire.Report{
 		Node: "b", Incarnation: "r", Seq: 1, Body: []byte(`{"disk":{"write":70000000}}`),
 	}
 	r.Receive(report)

@@ -14,16 +14,16 @@ import (
 	"vipd/cluster/control/check"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
 	"vipd/vip"
 )
 
 // Sender sends a report to all other members, or to some of them. The datagram may get lost.
 type Sender interface {
-	SendReport(promise.ReportMessage)
-	SendReportTo(nodes []string, report promise.ReportMessage)
+	SendReport(wire.Report)
+	SendReportTo(nodes []string, report wire.Report)
 }
 
 // Host lists the network interfaces by name, like [vip.Host].
@@ -63,7 +63,7 @@ type Reporter struct {
 
 	// The following are used only by Run.
 	basis      Cluster // from which the last report was composed
-	last       promise.ReportMessage
+	last       wire.Report
 	repeatAt   time.Time // the next tick
 	flaps      placement.Flaps
 	ipv6       ipv6Switches
@@ -144,14 +144,14 @@ func (r *Reporter) report() {
 	if body := report.encode(); bytes.Equal(body, r.last.Body) {
 		r.opts.Store.refresh(self.Node, self.Incarnation, r.last.Seq)
 	} else {
-		r.last = promise.ReportMessage{Node: self.Node, Incarnation: self.Incarnation, Seq: r.last.Seq + 1, Body: body}
+		r.last = wire.Report{Node: self.Node, Incarnation: self.Incarnation, Seq: r.last.Seq + 1, Body: body}
 		changed = r.opts.Store.put(self.Node, r.last.Seq, report)
 	}
 	isDue := r.isRepetitionDue()
 	if isDue {
 		r.repeatAt = time.Now().Add(loop.UntilTick())
 	}
-	datagrams := []promise.ReportMessage{r.last}
+	datagrams := []wire.Report{r.last}
 	if cluster.State.Version >= state.ComparisonVersion {
 		datagrams = split(r.last)
 	}

@@ -4,10 +4,11 @@ import (
 	"maps"
 	"sync"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 )
 
 // Store holds the newest report of every node, including this one. Only the receiver of datagrams and the [Reporter]
@@ -34,7 +35,7 @@ type Store struct {
 type received struct {
 	*Report
 	seq uint64
-	at  promise.Instant // when the report last arrived
+	at  uptime.Instant // when the report last arrived
 }
 
 // NewStore returns an empty Store for the named node. view returns that node's current state.
@@ -59,7 +60,7 @@ func (s *Store) Cluster() Cluster {
 }
 
 // Receive stores a peer's report, unless a newer one from the same node is known.
-func (s *Store) Receive(m promise.ReportMessage) {
+func (s *Store) Receive(m wire.Report) {
 	if s.refresh(m.Node, m.Incarnation, m.Seq) {
 		return
 	}

@@ -9,12 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/cluster/script"
+	"vipd/cluster/uptime"
 )
 
 // cloud is an Attacher for some groups, and a provider that routes them all to one node.
@@ -29,7 +29,7 @@ type cloud struct {
 // virtualClock follows the time of a synctest bubble.
 type virtualClock struct{ platform.Clock }
 
-func (virtualClock) Now() promise.Instant { return promise.Instant(time.Now().UnixNano()) }
+func (virtualClock) Now() uptime.Instant { return uptime.Instant(time.Now().UnixNano()) }
 
 // inCloud runs a test in virtual time. The groups are web0, web1 and so on, and are routed to node b at first.
 func inCloud(t *testing.T, groups int, test func(*testing.T, *cloud)) {

@@ -10,9 +10,9 @@ import (
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/uptime"
 )
 
 const (
@@ -48,8 +48,8 @@ type Scheduler struct {
 	wake chan struct{}
 
 	preemptions placement.PendingPreemptions
-	orphanedAt  map[string]promise.Instant // by group
-	settled     placementInputs            // the last inputs that left nothing to decide, now or later
+	orphanedAt  map[string]uptime.Instant // by group
+	settled     placementInputs           // the last inputs that left nothing to decide, now or later
 }
 
 // placementInputs is everything that placement depends on, apart from time.
@@ -155,9 +155,9 @@ func (s *Scheduler) decide(cluster health.Cluster) (*state.Command, time.Duratio
 //
 // It returns the deferred groups, and the time until the first one is due, or zero if there is none.
 func (s *Scheduler) deferOrphans(
-	view *state.State, fitness placement.Health, plan *placement.Plan, now promise.Instant,
+	view *state.State, fitness placement.Health, plan *placement.Plan, now uptime.Instant,
 ) (deferred []string, graceLeft time.Duration) {
-	orphanedAt := map[string]promise.Instant{}
+	orphanedAt := map[string]uptime.Instant{}
 	for name, a := range view.Assignments {
 		hasLostHolder := a.Holder == "" && a.Last != ""
 		if view.Paused == nil && (hasLostHolder || fitness[a.Holder].Yields(name)) {

@@ -10,17 +10,17 @@ import (
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/e2e/poll"
 )
 
 // newTestScheduler returns the scheduler of node a, with a clock that the test advances.
 func newTestScheduler(raft *consensus.Node, nodes NodeHealth) (*Scheduler, *manualClock) {
-	clock := &manualClock{now: promise.Instant(time.Hour)}
+	clock := &manualClock{now: uptime.Instant(time.Hour)}
 	return NewScheduler(SchedulerOptions{
 		Log:     clustertest.Quiet(),
 		Health:  health.NewStore("a", clock, raft.View),
@@ -43,10 +43,10 @@ func (w *healthyNodes) Failed(health.Cluster) []state.Process { return w.failed 
 
 type manualClock struct {
 	platform.Clock
-	now promise.Instant
+	now uptime.Instant
 }
 
-func (c *manualClock) Now() promise.Instant { return c.now }
+func (c *manualClock) Now() uptime.Instant { return c.now }
 
 func healthy(view *state.State) placement.Health {
 	h := placement.Health{}

@@ -7,9 +7,9 @@ import (
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/voters"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/uptime"
 )
 
 const (
@@ -26,9 +26,9 @@ const (
 type transferPolicy struct {
 	self string
 
-	betterSince promise.Instant            // since when a better leader has existed; zero if there is none
-	offeredAt   map[string]promise.Instant // by voter
-	heardAt     promise.Instant            // when this leader last had a lease or a peer's report, or has acted on their lack
+	betterSince uptime.Instant            // since when a better leader has existed; zero if there is none
+	offeredAt   map[string]uptime.Instant // by voter
+	heardAt     uptime.Instant            // when this leader last had a lease or a peer's report, or has acted on their lack
 }
 
 // isDeaf reports whether the leader should give way to any voter. Raft needs only TCP, so a node that receives no datagrams can go on
@@ -45,9 +45,9 @@ func (p *transferPolicy) isDeaf(cluster health.Cluster) bool {
 // next returns the voter to transfer to now, or "", and the delay until next should be called again. It waits until all
 // nodes have had time to report the same failure, since some notice it before others.
 func (p *transferPolicy) next(
-	now promise.Instant, view *state.State, udp, tcp health.Connectivity,
+	now uptime.Instant, view *state.State, udp, tcp health.Connectivity,
 ) (target string, delay time.Duration) {
-	maps.DeleteFunc(p.offeredAt, func(_ string, at promise.Instant) bool { return now.Sub(at) > transferBackoff })
+	maps.DeleteFunc(p.offeredAt, func(_ string, at uptime.Instant) bool { return now.Sub(at) > transferBackoff })
 	var candidates, witnesses []string
 	for _, voter := range voters.Staying(view) { // any other voter would hand leadership back in order to stop voting
 		if _, offered := p.offeredAt[voter]; !offered {
@@ -75,7 +75,7 @@ func (p *transferPolicy) next(
 		return "", left
 	}
 	if p.offeredAt == nil {
-		p.offeredAt = map[string]promise.Instant{}
+		p.offeredAt = map[string]uptime.Instant{}
 	}
 	p.offeredAt[better] = now
 	return better, loop.UntilTick()

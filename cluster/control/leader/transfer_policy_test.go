@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/uptime"
 )
 
 // links maps each node to the peers that it cannot reach.
@@ -98,7 +98,7 @@ func TestBetterLeaderIsFinal(t *testing.T) {
 func TestTransferPolicy(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c", "d")
 	policy := &transferPolicy{self: "a"}
-	now := promise.Instant(1 << 40)
+	now := uptime.Instant(1 << 40)
 	next := func(after time.Duration, udp links) string {
 		now = now.Add(after)
 		to, _ := policy.next(now, view, udp, nil)
@@ -129,7 +129,7 @@ func TestTransferWithAWitness(t *testing.T) {
 		"w": {links{"a": nil, "b": nil, "w": nil}, "a"},
 	} {
 		policy := &transferPolicy{self: leader}
-		now := promise.Instant(1 << 40)
+		now := uptime.Instant(1 << 40)
 		policy.next(now, view, c.udp, nil)
 		early, _ := policy.next(now.Add(health.UDPTimeout(view)+time.Millisecond), view, c.udp, nil)
 		late, _ := policy.next(now.Add(witnessTransferDelay), view, c.udp, nil)
@@ -148,7 +148,7 @@ func TestNoTransferToAVoterThatIsAboutToGo(t *testing.T) {
 		change(view.Nodes["a"])
 		udp := links{"a": nil, "w": nil}
 		policy := &transferPolicy{self: "w"}
-		now := promise.Instant(1 << 40)
+		now := uptime.Instant(1 << 40)
 		policy.next(now, view, udp, nil)
 		to, _ := policy.next(now.Add(witnessTransferDelay), view, udp, nil)
 		clustertest.Diff(t, "target if a is "+name, "", to)
@@ -163,7 +163,7 @@ func TestTransferToAVoterThatCannotBeDemoted(t *testing.T) {
 	view.Nodes["b"].Incarnation = ""
 	udp := links{"a": nil, "w": nil}
 	policy := &transferPolicy{self: "w"}
-	now := promise.Instant(1 << 40)
+	now := uptime.Instant(1 << 40)
 	policy.next(now, view, udp, nil)
 	to, _ := policy.next(now.Add(witnessTransferDelay), view, udp, nil)
 	clustertest.Diff(t, "target", "a", to)
@@ -175,7 +175,7 @@ func TestTransferBehindAFirewall(t *testing.T) {
 	udp := links{"a": nil, "b": nil, "c": nil}
 	tcp := links{"b": {"a"}, "c": {"a"}}
 	policy := &transferPolicy{self: "a"}
-	now := promise.Instant(1 << 40)
+	now := uptime.Instant(1 << 40)
 	policy.next(now, view, udp, tcp)
 	to, _ := policy.next(now.Add(health.UDPTimeout(view)), view, udp, tcp)
 	clustertest.Diff(t, "target", "b", to)

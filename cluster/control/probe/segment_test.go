@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/platform"
 )
@@ -42,7 +42,7 @@ func receiveReport(t *testing.T, store *health.Store, node string, report health
 	t.Helper()
 	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
-	store.Receive(promise.ReportMessage{Node: node, Seq: 1, Body: body})
+	store.Receive(wire.Report{Node: node, Seq: 1, Body: body})
 }
 
 // Two groups have the same link-local address on different interfaces. Only the group on the interface in question counts.

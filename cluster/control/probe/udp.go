@@ -7,10 +7,11 @@ import (
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 )
 
 // UDPOptions configure a UDP probe.
@@ -28,15 +29,15 @@ type UDP struct {
 	opts UDPOptions
 
 	mu            sync.Mutex
-	lastReceived  map[string]promise.Instant // by peer
-	expectedSince map[string]promise.Instant // by peer
-	evaluatedAt   promise.Instant
+	lastReceived  map[string]uptime.Instant // by peer
+	expectedSince map[string]uptime.Instant // by peer
+	evaluatedAt   uptime.Instant
 	unreachable   []string // sorted
 }
 
 // NewUDP returns a UDP probe. The caller passes all received messages to Receive.
 func NewUDP(opts UDPOptions) *UDP {
-	return &UDP{opts: opts, lastReceived: map[string]promise.Instant{}, expectedSince: map[string]promise.Instant{}}
+	return &UDP{opts: opts, lastReceived: map[string]uptime.Instant{}, expectedSince: map[string]uptime.Instant{}}
 }
 
 // Unreachable returns the live peers from which no datagram has arrived for [health.UDPTimeout], sorted.
@@ -63,14 +64,14 @@ func (p *UDP) Returned() (members []string) {
 }
 
 // Receive records the senders of messages and looks for peers that have timed out.
-func (p *UDP) Receive(messages []promise.Message) {
+func (p *UDP) Receive(messages []wire.Message) {
 	if p.update(p.opts.Replica.View(), p.opts.Clock.Now(), messages) {
 		p.opts.OnChange()
 	}
 }
 
 // update reports whether the set of unreachable peers has changed.
-func (p *UDP) update(view *state.State, now promise.Instant, messages []promise.Message) bool {
+func (p *UDP) update(view *state.State, now uptime.Instant, messages []wire.Message) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, m := range messages {
@@ -87,7 +88,7 @@ func (p *UDP) update(view *state.State, now promise.Instant, messages []promise.
 		clear(p.expectedSince) // not even a report has arrived, so this process itself was stalled or partitioned
 	}
 
-	maps.DeleteFunc(p.expectedSince, func(peer string, _ promise.Instant) bool { return !p.expects(view, peer) })
+	maps.DeleteFunc(p.expectedSince, func(peer string, _ uptime.Instant) bool { return !p.expects(view, peer) })
 	var unreachable []string
 	for _, peer := range slices.Sorted(maps.Keys(view.Nodes)) {
 		if !p.expects(view, peer) {
@@ -112,15 +113,15 @@ func (p *UDP) expects(view *state.State, peer string) bool {
 
 // sender returns the member that sent a message, or "" if the message does not prove who that was. A process that runs
 // on a copy of a member's data directory reports and acknowledges under that member's name, but never renews a lease.
-func (p *UDP) sender(view *state.State, m promise.Message) string {
+func (p *UDP) sender(view *state.State, m wire.Message) string {
 	switch m := m.(type) {
-	case promise.RenewMessage:
+	case wire.Renewal:
 		return m.Node
-	case promise.RenewResponse:
+	case wire.Response:
 		if !view.Votes(p.opts.Node) { // a learner receives no renewals
 			return m.Voter
 		}
-	case promise.ReportMessage:
+	case wire.Report:
 		if n := view.Nodes[m.Node]; n != nil && n.Incarnation == m.Incarnation {
 			return m.Node
 		}

@@ -4,9 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/uptime"
 )
 
 // listener drives a UDP probe with a manual clock.
@@ -14,17 +15,17 @@ type listener struct {
 	*UDP
 	t    *testing.T
 	view *state.State
-	now  promise.Instant
+	now  uptime.Instant
 }
 
 // receives advances the clock by one renewal interval, and delivers a renewal or a report from each named node.
 func (l *listener) receives(names ...string) (changed bool) {
 	l.now = l.now.Add(l.view.Profile.Renew)
-	messages := []promise.Message{promise.SendVoters{}}
+	messages := []wire.Message{wire.Voters{}}
 	for i, name := range names {
-		var message promise.Message = promise.RenewMessage{Node: name}
+		var message wire.Message = wire.Renewal{Node: name}
 		if i%2 == 1 {
-			message = promise.ReportMessage{Node: name, Incarnation: "r-" + name}
+			message = wire.Report{Node: name, Incarnation: "r-" + name}
 		}
 		messages = append(messages, message)
 	}
@@ -43,8 +44,8 @@ func TestUDP(t *testing.T) {
 	if l.receives("b") {
 		t.Error("update reported a change although there was none")
 	}
-	elsewhere := []promise.Message{
-		promise.RenewResponse{Voter: "c"}, promise.ReportMessage{Node: "c", Incarnation: "next"},
+	elsewhere := []wire.Message{
+		wire.Response{Voter: "c"}, wire.Report{Node: "c", Incarnation: "next"},
 	}
 	l.now = l.now.Add(view.Profile.Renew)
 	if l.update(view, l.now, elsewhere) {

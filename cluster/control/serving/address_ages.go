@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 )
 
 // addressAges follows the addresses of the specification as they are added and removed.
@@ -13,7 +13,7 @@ type addressAges struct {
 	// inherited are the addresses that the previous process guarded, sorted. They are not new to this node.
 	inherited []netip.Addr
 	// since has the time when each address became available to claim. It is 0 for inherited addresses.
-	since map[state.Address]promise.Instant
+	since map[state.Address]uptime.Instant
 	// removed has the addresses that have left the specification and may still be granted.
 	removed map[state.Address]bool
 
@@ -22,7 +22,7 @@ type addressAges struct {
 }
 
 // update takes in a new state. It is cheap while the specification stays the same.
-func (a *addressAges) update(view *state.State, now promise.Instant) {
+func (a *addressAges) update(view *state.State, now uptime.Instant) {
 	// A group has no successors before it has its first holder, so its addresses count as new from then on.
 	var unplaced []*state.Group
 	for _, g := range a.unplaced {
@@ -41,11 +41,11 @@ func (a *addressAges) update(view *state.State, now promise.Instant) {
 	}
 }
 
-func (a *addressAges) readSpecification(view *state.State, now promise.Instant) {
+func (a *addressAges) readSpecification(view *state.State, now uptime.Instant) {
 	if a.removed == nil {
 		a.removed = map[state.Address]bool{}
 	}
-	current := make(map[state.Address]promise.Instant, len(a.since))
+	current := make(map[state.Address]uptime.Instant, len(a.since))
 	a.unplaced = nil
 	for _, g := range view.Groups {
 		if view.Assignments[g.Name].IsNew() {

@@ -3,7 +3,7 @@ package serving
 import (
 	"time"
 
-	"vipd/cluster/core/promise"
+	"vipd/cluster/uptime"
 )
 
 // minBackoff is the backoff after a first failure. Most causes go away within seconds.
@@ -19,7 +19,7 @@ type backoffs struct {
 type backoff struct {
 	reason string
 	length time.Duration
-	until  promise.Instant
+	until  uptime.Instant
 }
 
 func newBackoffs(limit time.Duration) backoffs {
@@ -27,7 +27,7 @@ func newBackoffs(limit time.Duration) backoffs {
 }
 
 // fail records a failure. It reports whether that starts a backoff or changes its reason.
-func (b backoffs) fail(group, reason string, now promise.Instant) (changed bool) {
+func (b backoffs) fail(group, reason string, now uptime.Instant) (changed bool) {
 	last, failedBefore := b.groups[group]
 	running := failedBefore && now.Before(last.until)
 	length := minBackoff
@@ -49,7 +49,7 @@ func (b backoffs) succeed(group string) (changed bool) {
 }
 
 // running returns the reasons of the backoffs that have not ended, by group.
-func (b backoffs) running(now promise.Instant) map[string]string {
+func (b backoffs) running(now uptime.Instant) map[string]string {
 	reasons := map[string]string{}
 	for group, entry := range b.groups {
 		if now.Before(entry.until) {
@@ -60,7 +60,7 @@ func (b backoffs) running(now promise.Instant) map[string]string {
 }
 
 // age returns the time since a group's last failure.
-func (b backoffs) age(group string, now promise.Instant) time.Duration {
+func (b backoffs) age(group string, now uptime.Instant) time.Duration {
 	last := b.groups[group]
 	return now.Sub(last.until) + last.length
 }

@@ -4,13 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/uptime"
 )
 
 func TestBackoffDoublesUpToItsLimit(t *testing.T) {
 	b := newBackoffs(8 * time.Second)
-	now := promise.Instant(time.Hour)
+	now := uptime.Instant(time.Hour)
 	for _, length := range []time.Duration{2 * time.Second, 4 * time.Second, 8 * time.Second, 8 * time.Second} {
 		clustertest.Diff(t, "a new backoff is a change", true, b.fail("web", "no buffer space", now))
 		now = now.Add(time.Second) // the holder keeps trying while no other node takes the group

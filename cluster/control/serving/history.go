@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 	"vipd/vip"
 )
 
@@ -102,7 +102,7 @@ func (r *Reconciler) revokedGroups() (groups []string) {
 }
 
 // recordInterruptions tells the history of the revoked groups that were granted again before a step could report their loss.
-func (r *Reconciler) recordInterruptions(revoked []string, since promise.Instant) {
+func (r *Reconciler) recordInterruptions(revoked []string, since uptime.Instant) {
 	now := r.opts.Clock.Now()
 	var resumed []Takeover
 	for _, group := range revoked {

@@ -12,6 +12,7 @@ import (
 	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 )
 
 // partialGrantTimeout is how long a successor keeps an unchanging part of a group before it gives that part back.
@@ -19,7 +20,7 @@ const partialGrantTimeout = 2 * time.Second
 
 // observation is everything that a plan depends on.
 type observation struct {
-	now      promise.Instant
+	now      uptime.Instant
 	view     *state.State
 	node     string
 	self     *state.Node // nil if this node is not a member
@@ -39,10 +40,10 @@ type observation struct {
 	granted map[netip.Addr]lease.Grant
 	// challenged has the granted addresses that the newly assigned holder is waiting for.
 	challenged map[netip.Addr]bool
-	// leaseAcquiredAt is when this node acquired its lease. It is lease.Never while the node has none.
-	leaseAcquiredAt promise.Instant
+	// leaseAcquiredAt is when this node acquired its lease. It is uptime.Never while the node has none.
+	leaseAcquiredAt uptime.Instant
 	// heldElsewhere reports whether another node has held a group after an instant.
-	heldElsewhere func(group string, after promise.Instant) bool
+	heldElsewhere func(group string, after uptime.Instant) bool
 	// fallback is nil unless the node holds groups without a lease.
 	fallback vrrprouter.Priorities
 	// withheld has the new addresses that must not be served until all members guard them.
@@ -161,7 +162,7 @@ type planner struct {
 // partialGrant records how many of a group's addresses a successor has been granted, and since when.
 type partialGrant struct {
 	count int
-	since promise.Instant
+	since uptime.Instant
 }
 
 func (p *planner) plan(o observation) plan {
@@ -246,7 +247,7 @@ func (p *planner) recordYields(o observation) {
 // only this node's, and waiting would merely let a worse successor overtake it. A holder that has yielded waits too,
 // because it is the worst successor.
 func (p *planner) holderMayNotHaveClaimed(o observation, group string, address state.Address) bool {
-	isRecent := func(t promise.Instant) bool { return o.now.Sub(t) < o.view.Profile.Lease }
+	isRecent := func(t uptime.Instant) bool { return o.now.Sub(t) < o.view.Profile.Lease }
 	return isRecent(p.ages.since[address]) || (isRecent(o.leaseAcquiredAt) && !o.heldElsewhere(group, o.leaseAcquiredAt))
 }
 

@@ -10,6 +10,7 @@ import (
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/uptime"
 )
 
 func TestRankFor(t *testing.T) {
@@ -92,9 +93,9 @@ func observationOfRefusingHolder(t *testing.T, g state.Group) observation {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(g))
 	view.Assignments[g.Name] = &state.Assignment{Holder: "a", Next: []string{"b", "c"}, Generation: 5}
 	return observation{
-		now: promise.Instant(time.Hour), view: view, node: "a", self: view.Nodes["a"], groups: view.Groups,
+		now: uptime.Instant(time.Hour), view: view, node: "a", self: view.Nodes["a"], groups: view.Groups,
 		fitness:       placement.NodeHealth{Refused: map[string]string{g.Name: "it is isolated"}},
-		heldElsewhere: func(string, promise.Instant) bool { return false },
+		heldElsewhere: func(string, uptime.Instant) bool { return false },
 	}
 }
 

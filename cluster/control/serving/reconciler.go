@@ -20,6 +20,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/vip"
 	"vipd/vip/announce"
 )
@@ -151,8 +152,8 @@ type Reconciler struct {
 	active     ActiveGroups
 	isIdle     bool // the last step left no virtual IP on the host and no script running
 	refusals   backoffs
-	releasedAt map[string]promise.Instant // by group that this node has recently handed over
-	movedLinks map[string]bool            // links whose addresses have to be announced again
+	releasedAt map[string]uptime.Instant // by group that this node has recently handed over
+	movedLinks map[string]bool           // links whose addresses have to be announced again
 }
 
 // NewReconciler returns a Reconciler that changes nothing before Run.
@@ -171,7 +172,7 @@ func NewReconciler(opts Options) *Reconciler {
 		standby:     standbyTests{groups: map[string]*loopbackTest{}},
 		refusals:    newBackoffs(maxRefusalBackoff),
 		movedLinks:  map[string]bool{},
-		releasedAt:  map[string]promise.Instant{},
+		releasedAt:  map[string]uptime.Instant{},
 	}
 	for _, adopted := range opts.Server.OnHost() {
 		r.movedLinks[adopted.Interface] = true // the announcer only defends addresses that it has announced
@@ -355,7 +356,7 @@ func (r *Reconciler) observe(cluster health.Cluster) observation {
 		challenged:      r.opts.Lease.Challenged(),
 		leaseAcquiredAt: r.opts.Lease.Status().AcquiredAt,
 		hasFailingCheck: func(g *state.Group) bool { return cluster.Own().FailingCheck(view, g) != "" },
-		heldElsewhere:   func(group string, after promise.Instant) bool { return heldElsewhere(cluster, group, after) },
+		heldElsewhere:   func(group string, after uptime.Instant) bool { return heldElsewhere(cluster, group, after) },
 		guardedByAll:    func(specIndex uint64) bool { return r.opts.GuardedByAll(view, specIndex) },
 	}
 	o.groups = r.relevant.update(view, o.node, o.granted)
@@ -379,7 +380,7 @@ func (r *Reconciler) observe(cluster health.Cluster) observation {
 }
 
 // heldElsewhere reports whether a peer's report that arrived after the given instant lists the group as held.
-func heldElsewhere(cluster health.Cluster, group string, after promise.Instant) bool {
+func heldElsewhere(cluster health.Cluster, group string, after uptime.Instant) bool {
 	for node, report := range cluster.Reports() {
 		if node != cluster.Self && report.Holds[group] != 0 && cluster.ReportedAt(node).After(after) {
 			return true

@@ -19,6 +19,7 @@ import (
 	"vipd/cluster/internal/parttest"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 )
 
 // scene is the reconciler of node a in a cluster of a and b. It has a real gate and server on top of a fake kernel, which records
@@ -58,7 +59,7 @@ type scene struct {
 func newScene(t testing.TB) *scene {
 	s := &scene{
 		t:             t,
-		clock:         &manualClock{now: promise.Instant(time.Hour)},
+		clock:         &manualClock{now: uptime.Instant(time.Hour)},
 		scriptResult:  make(chan error),
 		scriptStarted: make(chan string, 1),
 	}
@@ -204,10 +205,10 @@ func (s *scene) recordIPs(action string, ips []netip.Addr) {
 // manualClock advances only when the test says so.
 type manualClock struct {
 	platform.Clock
-	now promise.Instant
+	now uptime.Instant
 }
 
-func (c *manualClock) Now() promise.Instant    { return c.now }
+func (c *manualClock) Now() uptime.Instant     { return c.now }
 func (c *manualClock) advance(d time.Duration) { c.now = c.now.Add(d) }
 
 // peerDowntime is how long ago node b renewed its lease.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"vipd/cluster/core/lease"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 type Takeover struct {
 	Group      string
 	Generation uint64
-	At         promise.Instant
+	At         uptime.Instant
 	// Gap is an upper bound for the downtime before the takeover. It is 0 if there was none, or if it is unknown.
 	Gap time.Duration
 	// After is the loss of quorum that preceded the takeover, or zero.
@@ -40,7 +40,7 @@ type Takeover struct {
 
 // takeoverInput is what the takeover tracker needs to know in one step.
 type takeoverInput struct {
-	now     promise.Instant
+	now     uptime.Instant
 	view    *state.State
 	node    string
 	waiting []state.Holding // addresses that are assigned to this node and not granted yet
@@ -52,7 +52,7 @@ type takeoverInput struct {
 	// quorumLoss is this node's last loss of quorum.
 	quorumLoss lease.QuorumLoss
 	// heldElsewhere reports whether another node has held a group after an instant.
-	heldElsewhere func(group string, after promise.Instant) bool
+	heldElsewhere func(group string, after uptime.Instant) bool
 	// whyYielded returns why the assigned holder of a group reports that it is ineligible, or a zero Reason.
 	whyYielded func(group string) state.Reason
 }
@@ -73,10 +73,10 @@ func (in takeoverInput) outageOf(group string) lease.QuorumLoss {
 // no I/O, and is safe for concurrent use.
 type takeoverTracker struct {
 	mu           sync.Mutex
-	tenures      map[string]*tenure         // by group
-	waitingSince map[string]promise.Instant // by group that is assigned to this node and not here in full
+	tenures      map[string]*tenure        // by group
+	waitingSince map[string]uptime.Instant // by group that is assigned to this node and not here in full
 	// inheritedAt has the groups to which a change of the specification has passed an address that this node was serving.
-	inheritedAt map[string]promise.Instant
+	inheritedAt map[string]uptime.Instant
 }
 
 // tenure is one uninterrupted period in which this node has a group.
@@ -85,7 +85,7 @@ type tenure struct {
 	spec         *state.Group      // as of the last step
 	served       bool              // false while the group is being prepared
 	recorded     uint64            // the last generation that was passed to the history
-	supersededAt promise.Instant   // since when a newer assignment names another node, or 0
+	supersededAt uptime.Instant    // since when a newer assignment names another node, or 0
 	supersededBy uint64            // the generation of that assignment
 	before       *state.Assignment // at the start of the tenure
 	yielded      state.Reason      // why the previous holder gave the group up by itself, if it did
@@ -94,8 +94,8 @@ type tenure struct {
 func newTakeoverTracker() *takeoverTracker {
 	return &takeoverTracker{
 		tenures:      map[string]*tenure{},
-		waitingSince: map[string]promise.Instant{},
-		inheritedAt:  map[string]promise.Instant{},
+		waitingSince: map[string]uptime.Instant{},
+		inheritedAt:  map[string]uptime.Instant{},
 	}
 }
 
@@ -143,13 +143,13 @@ func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 		}
 		delete(t.tenures, group)
 	}
-	maps.DeleteFunc(t.waitingSince, func(group string, _ promise.Instant) bool { return !waiting[group] })
+	maps.DeleteFunc(t.waitingSince, func(group string, _ uptime.Instant) bool { return !waiting[group] })
 	return confirmed
 }
 
 // followAddresses notes the groups that have inherited an address from a group that this node holds. The caller holds mu.
 func (t *takeoverTracker) followAddresses(in takeoverInput) {
-	maps.DeleteFunc(t.inheritedAt, func(_ string, at promise.Instant) bool { return in.now.Sub(at) > recoveryTime })
+	maps.DeleteFunc(t.inheritedAt, func(_ string, at uptime.Instant) bool { return in.now.Sub(at) > recoveryTime })
 	for name, tenure := range t.tenures {
 		former := tenure.spec
 		tenure.spec = in.view.Groups[name]
@@ -192,7 +192,7 @@ func (t *takeoverTracker) begin(in takeoverInput, group string) *tenure {
 
 // unrecorded returns the moves to this node that the log lacks: the node took the groups over as a successor, or the
 // node that was assigned them since has failed or has not claimed them.
-func (t *takeoverTracker) unrecorded(view *state.State, node string, now promise.Instant) []state.Move {
+func (t *takeoverTracker) unrecorded(view *state.State, node string, now uptime.Instant) []state.Move {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var moves []state.Move

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 	"vipd/vip/connections"
 )
 
@@ -16,8 +16,8 @@ type entry struct {
 	sentTo []process // those that have the current list
 	// isReleased is set if the address has left the host. Its list no longer changes then, even if the service stops.
 	isReleased bool
-	servedAt   promise.Instant // when a released address was last seen served, or 0 if that was before this process
-	isClosed   bool            // the sockets of a released address have been closed
+	servedAt   uptime.Instant // when a released address was last seen served, or 0 if that was before this process
+	isClosed   bool           // the sockets of a released address have been closed
 }
 
 // process identifies a running daemon. A daemon that restarts loses its lists.

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/uptime"
 	"vipd/vip/connections"
 )
 
@@ -55,7 +55,7 @@ type Publisher struct {
 	isIdle  atomic.Bool // the last step saw no served group, and no connection that waits for a successor
 
 	// Only the goroutine of Run uses these.
-	servedAt  map[string]promise.Instant // when each group was last seen served; nil before the first listing
+	servedAt  map[string]uptime.Instant // when each group was last seen served; nil before the first listing
 	entries   map[netip.Addr]*entry
 	listAfter time.Time
 	problem   string // the last one that was logged
@@ -155,18 +155,18 @@ func (p *Publisher) list(ctx context.Context, cluster health.Cluster, served map
 
 // released returns the groups that have left the host since the last call, and when each was last seen served. The first
 // call returns all that are not served, because the previous process may have been killed while it held them.
-func (p *Publisher) released(cluster health.Cluster, served map[string]uint64) map[string]promise.Instant {
+func (p *Publisher) released(cluster health.Cluster, served map[string]uint64) map[string]uptime.Instant {
 	released := p.servedAt
 	if released == nil {
 		if len(cluster.State.Groups) == 0 {
 			return nil // The state has not arrived yet.
 		}
-		released = map[string]promise.Instant{}
+		released = map[string]uptime.Instant{}
 		for name := range cluster.State.Groups {
 			released[name] = 0
 		}
 	}
-	p.servedAt = make(map[string]promise.Instant, len(served))
+	p.servedAt = make(map[string]uptime.Instant, len(served))
 	for name := range served {
 		p.servedAt[name] = cluster.Now
 		delete(released, name)

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/uptime"
 )
 
 const selectionRetry = 100 * time.Millisecond
@@ -50,7 +50,7 @@ type Selection struct {
 	Options
 	wake chan struct{}
 
-	absentSince map[string]promise.Instant // when this leader first saw each member not running
+	absentSince map[string]uptime.Instant // when this leader first saw each member not running
 }
 
 // NewSelection returns a Selection. It starts nothing.
@@ -58,7 +58,7 @@ func NewSelection(o Options) *Selection {
 	return &Selection{
 		Options:     o,
 		wake:        loop.Subscribe(o.Raft.Commits().Later(), &o.Health.Changed),
-		absentSince: map[string]promise.Instant{},
+		absentSince: map[string]uptime.Instant{},
 	}
 }
 
@@ -94,7 +94,7 @@ func (s *Selection) step(ctx context.Context) time.Duration {
 }
 
 // observeMembers records since when members have not been running.
-func (s *Selection) observeMembers(view *state.State, now promise.Instant) {
+func (s *Selection) observeMembers(view *state.State, now uptime.Instant) {
 	for name, node := range view.Nodes {
 		if node.Live() {
 			delete(s.absentSince, name)

@@ -9,10 +9,10 @@ import (
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/uptime"
 )
 
 func TestSelection(t *testing.T) {
@@ -209,7 +209,7 @@ func TestSelectionNoticesAbsentMembers(t *testing.T) {
 	s := newTestSelection(clustertest.IdleRaft(t))
 	s.observeMembers(gone, 1)
 	s.observeMembers(gone, 2)
-	clustertest.Diff(t, "absent", map[string]promise.Instant{"b": 1}, s.absentSince)
+	clustertest.Diff(t, "absent", map[string]uptime.Instant{"b": 1}, s.absentSince)
 	s.observeMembers(clustertest.Grow(t, gone, clustertest.StartedCommand("b")), 3)
 	clustertest.Diff(t, "members that are absent", 0, len(s.absentSince))
 }
@@ -218,7 +218,7 @@ func TestVoterIsReplacedAfterAWhile(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b")
 	s := newTestSelection(clustertest.IdleRaft(t))
 	for _, absent := range []time.Duration{state.DefaultReplaceAfter - time.Minute, state.DefaultReplaceAfter} {
-		s.absentSince = map[string]promise.Instant{"b": clustertest.BootNow().Add(-absent)}
+		s.absentSince = map[string]uptime.Instant{"b": clustertest.BootNow().Add(-absent)}
 		b := s.members(s.Health.Cluster().Assuming(view, nil), map[string]state.Role{"b": state.Voter})[0]
 		clustertest.Diff(t, "dead after "+absent.String(), absent == state.DefaultReplaceAfter, b.Dead)
 	}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"vipd/cluster/core/lease"
-	"vipd/cluster/core/promise"
+	"vipd/cluster/uptime"
 )
 
 // fallbackLead returns how much of the lease is left when the fallback starts. The fence closes when about an eighth
@@ -40,14 +40,14 @@ type fallbackInput struct {
 // in the state leased.
 type fallbackMachine struct {
 	state        fallbackState
-	waitingSince promise.Instant
-	leaselessAt  promise.Instant // the last step without a lease, in the state active
-	lastStep     promise.Instant
+	waitingSince uptime.Instant
+	leaselessAt  uptime.Instant // the last step without a lease, in the state active
+	lastStep     uptime.Instant
 }
 
 // step advances the machine. Without a lease it must be called once per renewal interval. If the step ends the
 // fallback, it returns the reason.
-func (m *fallbackMachine) step(now promise.Instant, in fallbackInput) (endReason string) {
+func (m *fallbackMachine) step(now uptime.Instant, in fallbackInput) (endReason string) {
 	stalled := now.Sub(m.lastStep) > stallThreshold(in.lease)
 	m.lastStep = now
 	hasLease := in.leaseLeft > 0
@@ -95,12 +95,12 @@ func (m *fallbackMachine) step(now promise.Instant, in fallbackInput) (endReason
 	return ""
 }
 
-func (m *fallbackMachine) wait(now promise.Instant) {
+func (m *fallbackMachine) wait(now uptime.Instant) {
 	m.state = waiting
 	m.waitingSince = now
 }
 
-func (m *fallbackMachine) activate(now promise.Instant) {
+func (m *fallbackMachine) activate(now uptime.Instant) {
 	m.state = active
 	m.leaselessAt = now
 }

@@ -7,6 +7,7 @@ import (
 	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/uptime"
 	"vipd/vip/clock"
 )
 
@@ -19,13 +20,13 @@ const (
 type node struct {
 	*testing.T
 	machine fallbackMachine
-	now     promise.Instant
+	now     uptime.Instant
 	in      fallbackInput
 }
 
 // nodeWith returns an eligible node that had a fresh lease in the previous step, and now has this much left.
 func nodeWith(t *testing.T, leaseLeft time.Duration, twoVoters bool) *node {
-	n := &node{T: t, now: promise.Instant(time.Hour)}
+	n := &node{T: t, now: uptime.Instant(time.Hour)}
 	n.in = fallbackInput{lease: testLease, leaseLeft: testLease, eligible: true, twoVoters: twoVoters}
 	n.step()
 	n.in.leaseLeft = leaseLeft

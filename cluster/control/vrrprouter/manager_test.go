@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/vrrp"
 )
 
@@ -20,13 +20,13 @@ import (
 type scene struct {
 	*Manager
 	platform.Clock // for the methods that no test calls
-	now            promise.Instant
+	now            uptime.Instant
 	expiredFor     time.Duration // negative while the lease is valid
 	receive        func(node string, report health.Report)
 }
 
 func newScene(t *testing.T, view *state.State) *scene {
-	s := &scene{now: promise.Instant(time.Hour)}
+	s := &scene{now: uptime.Instant(time.Hour)}
 	replica := clustertest.ReplicaOf(view)
 	reports := health.NewStore("a", s, replica.View)
 	s.receive = func(node string, report health.Report) { parttest.Deliver(t, reports, node, report) }
@@ -44,7 +44,7 @@ func newScene(t *testing.T, view *state.State) *scene {
 	return s
 }
 
-func (s *scene) Now() promise.Instant            { return s.now }
+func (s *scene) Now() uptime.Instant             { return s.now }
 func (s *scene) Suspended() time.Duration        { return 0 }
 func (s *scene) SinceLeaseExpiry() time.Duration { return s.expiredFor }
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/vrrp"
 )
 
@@ -29,7 +29,7 @@ type router struct {
 	vmacConn platform.VRRPSocket // on the virtual MAC interface; nil with unicast
 	vmacErr  error               // why the virtual MAC interface could not be created
 
-	steppedAt         promise.Instant // see [Manager.awakeTime]
+	steppedAt         uptime.Instant // see [Manager.awakeTime]
 	stateSince        time.Time
 	serveAt           time.Time // when a new MASTER may serve its addresses; zero means now
 	advertMissing     bool      // see [vrrp.Machine.MissesAdvert]

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/uptime"
 	"vipd/vrrp"
 )
 
@@ -109,7 +109,7 @@ func (m *Manager) startEvent(group string) vrrp.Event {
 }
 
 // awakeTime returns an instant that also advances while the machine is suspended.
-func (m *Manager) awakeTime() promise.Instant {
+func (m *Manager) awakeTime() uptime.Instant {
 	return m.opts.Clock.Now().Add(m.opts.Clock.Suspended())
 }
 

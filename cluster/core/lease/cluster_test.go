@@ -10,6 +10,7 @@ import (
 
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
@@ -39,7 +40,7 @@ type testCluster struct {
 type datagram struct {
 	from    *testNode
 	to      string
-	message promise.Message
+	message wire.Message
 }
 
 // testReplica is the Raft state, which all nodes share.
@@ -173,7 +174,7 @@ func (c *testCluster) expectThroughout(when string, d time.Duration, want string
 }
 
 // Send implements Sender.
-func (n *testNode) Send(to string, message promise.Message) {
+func (n *testNode) Send(to string, message wire.Message) {
 	n.cluster.inFlight = append(n.cluster.inFlight, datagram{n, to, message})
 }
 
@@ -241,7 +242,7 @@ func (n *testNode) want(generation uint64, rank int, numbers string) {
 }
 
 func (n *testNode) receive(arriving []datagram) {
-	var messages []promise.Message
+	var messages []wire.Message
 	for _, d := range arriving {
 		if d.to == n.self.Node && !d.from.partitioned && !n.partitioned {
 			messages = append(messages, d.message)

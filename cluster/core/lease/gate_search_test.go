@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"vipd/cluster/core/promise"
+	"vipd/cluster/uptime"
 )
 
 // gateModel drives a Gate as the Manager does, and keeps track of what the voters have really granted.
 type gateModel struct {
 	*testGate
-	grantedUntil map[netip.Addr]promise.Instant // for held addresses, and for revoked ones until they are released
+	grantedUntil map[netip.Addr]uptime.Instant // for held addresses, and for revoked ones until they are released
 	held         map[netip.Addr]bool
 }
 
@@ -32,7 +33,7 @@ var gateEvents = []struct {
 func newGateModel(t *testing.T) *gateModel {
 	m := &gateModel{
 		testGate:     newTestGate(t),
-		grantedUntil: map[netip.Addr]promise.Instant{},
+		grantedUntil: map[netip.Addr]uptime.Instant{},
 		held:         map[netip.Addr]bool{},
 	}
 	m.acquireOrRevoke(ip("1"))
@@ -65,13 +66,13 @@ func (m *gateModel) renew(isRenewed func(netip.Addr) bool) {
 }
 
 func (m *gateModel) updateDeadline() {
-	var deadline promise.Instant
+	var deadline uptime.Instant
 	for ip := range m.held {
 		if deadline == 0 || m.grantedUntil[ip].Before(deadline) {
 			deadline = m.grantedUntil[ip]
 		}
 	}
-	m.extendRevoked(func(ip netip.Addr) promise.Instant { return m.grantedUntil[ip] })
+	m.extendRevoked(func(ip netip.Addr) uptime.Instant { return m.grantedUntil[ip] })
 	m.SetDeadline(deadline)
 }
 

@@ -10,6 +10,7 @@ import (
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/vip/fence"
 )
 
@@ -89,7 +90,7 @@ func TestDeadlineDoesNotPassTheGrantOfARevokedAddress(t *testing.T) {
 	g.SetDeadline(first.Add(2 * renew))
 	clustertest.Diff(t, "deadline while 1 is in the set", first, g.kernel.deadline)
 
-	g.extendRevoked(func(netip.Addr) promise.Instant { return first.Add(renew) })
+	g.extendRevoked(func(netip.Addr) uptime.Instant { return first.Add(renew) })
 	g.SetDeadline(first.Add(3 * renew))
 	clustertest.Diff(t, "deadline when the grant of 1 was renewed", first.Add(renew), g.kernel.deadline)
 
@@ -283,10 +284,10 @@ func TestScriptsEndWithTheirGrants(t *testing.T) {
 	g.Revoke(ips("1"))
 	g.SetDeadline(0)
 
-	g.shortenPins(func(netip.Addr) promise.Instant { return g.clock.in(2 * lease) })
+	g.shortenPins(func(netip.Addr) uptime.Instant { return g.clock.in(2 * lease) })
 	clustertest.Diff(t, "alarm while the grant lasts", g.clock.in(lease), g.scriptAlarm.by)
 
-	g.shortenPins(func(netip.Addr) promise.Instant { return 0 })
+	g.shortenPins(func(netip.Addr) uptime.Instant { return 0 })
 	clustertest.Diff(t, "the alarm is still ahead after the grant was lost", false, g.scriptAlarm.by.After(g.clock.Now()))
 }
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 	"vipd/storage"
 )
 
@@ -46,11 +46,11 @@ func nextGuard(
 type unguardedAddresses struct {
 	addresses map[netip.Addr]bool
 	specIndex uint64 // of the specification that added the latest of them
-	deadline  promise.Instant
+	deadline  uptime.Instant
 }
 
 // add records the addresses that this node's guard has gained.
-func (u *unguardedAddresses) add(before, after storage.Guard, specIndex uint64, now promise.Instant) {
+func (u *unguardedAddresses) add(before, after storage.Guard, specIndex uint64, now uptime.Instant) {
 	if before.Index == 0 {
 		return // at a node's first start, all addresses are new to it but not to the others
 	}
@@ -68,7 +68,7 @@ func (u *unguardedAddresses) add(before, after storage.Guard, specIndex uint64, 
 }
 
 // pending returns the addresses that must not be served yet.
-func (u *unguardedAddresses) pending(now promise.Instant, guardedByAll func(specIndex uint64) bool) map[netip.Addr]bool {
+func (u *unguardedAddresses) pending(now uptime.Instant, guardedByAll func(specIndex uint64) bool) map[netip.Addr]bool {
 	if len(u.addresses) > 0 && (!now.Before(u.deadline) || guardedByAll(u.specIndex)) {
 		u.addresses = nil
 	}

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/storage"
 	"vipd/vip/fence"
 )
@@ -37,17 +37,17 @@ func numbersOf(list []netip.Addr) string {
 
 // fakeClock advances only when the test says so.
 type fakeClock struct {
-	now   promise.Instant
+	now   uptime.Instant
 	slept time.Duration
 }
 
-func newFakeClock() *fakeClock { return &fakeClock{now: promise.Instant(time.Hour)} }
+func newFakeClock() *fakeClock { return &fakeClock{now: uptime.Instant(time.Hour)} }
 
-func (c *fakeClock) Now() promise.Instant                    { return c.now }
+func (c *fakeClock) Now() uptime.Instant                     { return c.now }
 func (c *fakeClock) Suspended() time.Duration                { return c.slept }
 func (c *fakeClock) NewTimer() (platform.Timer, error)       { return fakeTimer{}, nil }
 func (c *fakeClock) NewResumeTimer() (platform.Timer, error) { return fakeTimer{}, nil }
-func (c *fakeClock) in(d time.Duration) promise.Instant      { return c.now.Add(d) }
+func (c *fakeClock) in(d time.Duration) uptime.Instant       { return c.now.Add(d) }
 func (c *fakeClock) advance(d time.Duration)                 { c.now = c.in(d) }
 
 // fakeTimer never fires. Tests call Manager.tick themselves.
@@ -58,10 +58,10 @@ func (fakeTimer) Wait(func())       {}
 func (fakeTimer) Close() error      { return nil }
 
 // fakeAlarm remembers its deadline.
-type fakeAlarm struct{ by promise.Instant }
+type fakeAlarm struct{ by uptime.Instant }
 
 func (a *fakeAlarm) Set(by int64) error {
-	a.by = promise.Instant(by)
+	a.by = uptime.Instant(by)
 	return nil
 }
 
@@ -74,7 +74,7 @@ type fakeFence struct {
 	held      map[netip.Addr]bool
 	guarded   []netip.Addr
 	unguarded map[netip.Addr]bool // left out by Restore
-	deadline  promise.Instant     // 0 if the fence is shut
+	deadline  uptime.Instant      // 0 if the fence is shut
 	err       error               // returned by every operation
 	removed   bool
 	// beforeTransaction, if set, runs at the start of Open, Pass and Block, as if they waited for the nftables lock.
@@ -113,7 +113,7 @@ func (f *fakeFence) Open(deadline int64) error {
 		if len(f.held) > 0 {
 			f.t.Errorf("the fence was opened while it held %v", f.Passing())
 		}
-		f.deadline = promise.Instant(deadline)
+		f.deadline = uptime.Instant(deadline)
 	})
 }
 
@@ -158,7 +158,7 @@ func (f *fakeFence) Extend(deadline int64) error {
 	case !f.isOpen():
 		return fence.ErrShut
 	}
-	f.deadline = promise.Instant(deadline)
+	f.deadline = uptime.Instant(deadline)
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/storage"
 	"vipd/vip"
 	hostclock "vipd/vip/clock"
@@ -235,7 +236,7 @@ func (h *Host) takeHold() (hold storage.RestartHold, mayAdopt bool, err error) {
 	if err != nil {
 		return hold, false, err
 	}
-	left := promise.Instant(hold.Until).Sub(h.options.Clock.Now())
+	left := uptime.Instant(hold.Until).Sub(h.options.Clock.Now())
 	switch {
 	case hold.Boot != bootID:
 		log.Info("the host was rebooted, so the previous process's lease is not adopted")
@@ -271,7 +272,7 @@ func (h *Host) adopt(hold storage.RestartHold) error {
 	if err := h.Refresh(); err != nil {
 		h.options.Log.Warn("cannot refresh adopted addresses", "error", err) // the Server tries again
 	}
-	deadline := promise.Instant(hold.Until)
+	deadline := uptime.Instant(hold.Until)
 	h.Gate.Adopt(ips, deadline)
 	h.Adopted = adopted
 	left := deadline.Sub(h.options.Clock.Now()).Round(time.Millisecond)
@@ -297,11 +298,11 @@ func (a *Adopted) has(ip netip.Addr) bool {
 
 // Pending reports whether the adopted addresses must be left alone for now, because view is older than the state that
 // the previous process acted on. It returns false for a nil receiver.
-func (a *Adopted) Pending(view *state.State, now promise.Instant) bool {
+func (a *Adopted) Pending(view *state.State, now uptime.Instant) bool {
 	if a == nil || a.caughtUp.Load() {
 		return false
 	}
-	if view.Index >= a.Index || !now.Before(promise.Instant(a.Until)) {
+	if view.Index >= a.Index || !now.Before(uptime.Instant(a.Until)) {
 		a.caughtUp.Store(true)
 		return false
 	}

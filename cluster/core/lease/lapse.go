@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"vipd/cluster/core/promise"
+	"vipd/cluster/uptime"
 	"vipd/vip/fence"
 )
 
@@ -12,7 +12,7 @@ func FenceTimeout(lease time.Duration) time.Duration { return fence.Timeout(leas
 
 // Lapse is a period in which the fence was closed, although a renewal then arrived before the lease had expired. It explains an
 // outage to operators; no decision depends on it.
-type Lapse struct{ Since, Until promise.Instant }
+type Lapse struct{ Since, Until uptime.Instant }
 
 // LastLapse returns the most recent Lapse, or the zero value.
 func (g *Gate) LastLapse() Lapse {
@@ -22,7 +22,7 @@ func (g *Gate) LastLapse() Lapse {
 }
 
 // noteDeadline records that the fence is about to get a deadline. The caller holds mu.
-func (g *Gate) noteDeadline(now, deadline promise.Instant) {
+func (g *Gate) noteDeadline(now, deadline uptime.Instant) {
 	if g.open && len(g.passing) > 0 && g.closesAt != 0 && now.After(g.closesAt) && g.Enforced() {
 		g.lapse = Lapse{Since: g.closesAt, Until: now}
 		g.Changed.Notify()

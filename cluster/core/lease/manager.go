@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -19,13 +18,12 @@ import (
 
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/storage"
 )
-
-// Never is later than any instant that a clock returns.
-const Never = promise.Instant(math.MaxInt64)
 
 const (
 	// minTimer is the shortest wait of the timer. Without it, a deadline that fails to advance would spin on a CPU,
@@ -57,7 +55,7 @@ type Replica interface {
 
 // Sender sends datagrams to other nodes. It must not block, and it may lose messages.
 type Sender interface {
-	Send(to string, message promise.Message)
+	Send(to string, message wire.Message)
 }
 
 // Disk is what a voter remembers across reboots.
@@ -115,36 +113,36 @@ type Manager struct {
 
 	stepMu      loop.Mutex // guards the following block
 	running     bool
-	now         promise.Instant // when the current step began; its inputs had all arrived by then
+	now         uptime.Instant // when the current step began; its inputs had all arrived by then
 	timer       platform.Timer
-	timerAt     promise.Instant // when the timer fires, or Never
+	timerAt     uptime.Instant // when the timer fires, or uptime.Never
 	suspensions *platform.Suspensions
-	loopback    []promise.Message // messages from this node to itself
+	loopback    []wire.Message // messages from this node to itself
 
 	client         *promise.Client
-	timing         promise.Timing                 // of the client's renewals; zero until the view has caught up
-	removing       []netip.Addr                   // revoked addresses that the host may still serve
-	fenceArmedAt   promise.Instant                // when refreshFence last acted
-	configIndex    uint64                         // the voter configuration that the client used in the previous step
-	carriedExpiry  promise.Instant                // the expiry of the lease under the configuration before that
-	contestedSince map[netip.Addr]promise.Instant // see publishChallenged
+	timing         promise.Timing                // of the client's renewals; zero until the view has caught up
+	removing       []netip.Addr                  // revoked addresses that the host may still serve
+	fenceArmedAt   uptime.Instant                // when refreshFence last acted
+	configIndex    uint64                        // the voter configuration that the client used in the previous step
+	carriedExpiry  uptime.Instant                // the expiry of the lease under the configuration before that
+	contestedSince map[netip.Addr]uptime.Instant // see publishChallenged
 
-	voter          *promise.Voter  // nil until startVoter creates it
-	amnesiaAt      promise.Instant // when this voter lost track of earlier grants: at its start, or on resume
+	voter          *promise.Voter // nil until startVoter creates it
+	amnesiaAt      uptime.Instant // when this voter lost track of earlier grants: at its start, or on resume
 	nodeOf         map[promise.LeaseID]string
-	caughtUp       bool            // the view has every entry that the log had when this process started
-	registered     bool            // the view has named this process as the node's current one
-	isFormerMember bool            // another data directory has joined under this node's name
-	unstoredLease  time.Duration   // the maximum lease that the disk has refused, or 0
-	refusedAt      promise.Instant // when it did so
+	caughtUp       bool           // the view has every entry that the log had when this process started
+	registered     bool           // the view has named this process as the node's current one
+	isFormerMember bool           // another data directory has joined under this node's name
+	unstoredLease  time.Duration  // the maximum lease that the disk has refused, or 0
+	refusedAt      uptime.Instant // when it did so
 
 	// The queries read only what follows, so they never wait for a step.
 	mu          sync.Mutex
 	status      Status
-	startedAt   promise.Instant
-	lastTick    promise.Instant
-	votingSince promise.Instant // 0 if this node does not vote
-	extendUntil promise.Instant // the end of the restart-hold, or 0
+	startedAt   uptime.Instant
+	lastTick    uptime.Instant
+	votingSince uptime.Instant // 0 if this node does not vote
+	extendUntil uptime.Instant // the end of the restart-hold, or 0
 	challenged  map[netip.Addr]bool
 	renewals    map[string]renewal
 	losses      lossTracker
@@ -154,9 +152,9 @@ type Manager struct {
 type Status struct {
 	// Expiry is when the lease ends unless it is renewed. It is in the past while the node has no quorum, and 0
 	// before the first lease.
-	Expiry promise.Instant
-	// AcquiredAt is when the node acquired its current lease. It is [Never] while the node has none.
-	AcquiredAt promise.Instant
+	Expiry uptime.Instant
+	// AcquiredAt is when the node acquired its current lease. It is [uptime.Never] while the node has none.
+	AcquiredAt uptime.Instant
 	// Settled is true if the voters have acknowledged every claim and release of this node; see [promise.Client.Settled].
 	Settled bool
 	// AwaitsGrants is true while a voter has more grants for this node than its last response had room for.
@@ -173,9 +171,9 @@ type Status struct {
 
 // renewal is what this voter knows about another node's latest renewal.
 type renewal struct {
-	at    promise.Instant // when it arrived
-	lease time.Duration   // what it asked for
-	since promise.Instant // when the node began to renew without a gap of more than a lease
+	at    uptime.Instant // when it arrived
+	lease time.Duration  // what it asked for
+	since uptime.Instant // when the node began to renew without a gap of more than a lease
 }
 
 // NewManager returns a Manager that does nothing until Run is called.
@@ -187,11 +185,11 @@ func NewManager(o Options) *Manager {
 		stateFile:   newStateFile(o),
 		committed:   loop.Subscribe(o.Replica.Commits()),
 		revoked:     make(chan struct{}, 1),
-		timerAt:     Never,
+		timerAt:     uptime.Never,
 		suspensions: platform.SuspensionsOf(o.Clock),
 		amnesiaAt:   now,
 		nodeOf:      map[promise.LeaseID]string{},
-		status:      Status{AcquiredAt: Never},
+		status:      Status{AcquiredAt: uptime.Never},
 		startedAt:   now,
 		lastTick:    now,
 		renewals:    map[string]renewal{},
@@ -298,7 +296,7 @@ func (m *Manager) stop() {
 
 // Receive handles messages from other nodes and ignores those that do not belong to the lease protocol. Passing all
 // waiting messages in one call is much cheaper than one call for each.
-func (m *Manager) Receive(messages ...promise.Message) {
+func (m *Manager) Receive(messages ...wire.Message) {
 	m.step(func() { m.deliver(messages) })
 }
 
@@ -342,7 +340,7 @@ func (m *Manager) unpin(pinned []netip.Addr) {
 // tick is called when a timer fires.
 func (m *Manager) tick() {
 	m.step(func() {
-		m.timerAt = Never
+		m.timerAt = uptime.Never
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.lastTick = m.now
@@ -405,19 +403,19 @@ func (m *Manager) resume(slept time.Duration) {
 
 // deliver passes requests to the voter and responses to the client. Each machine takes one step for the whole batch:
 // during a burst of changes, a step per message would be slow enough to let leases expire.
-func (m *Manager) deliver(messages []promise.Message) {
+func (m *Manager) deliver(messages []wire.Message) {
 	// The voter must learn of a new configuration in the log before it grants anything more.
 	requests := promise.Batch[promise.VoterEvent]{promise.LogConfigured{Index: m.options.Replica.NewestConfig()}}
 	var responses promise.Batch[promise.ClientEvent]
 	for _, message := range messages {
 		switch message := message.(type) {
-		case promise.RenewMessage:
+		case wire.Renewal:
 			if m.admit(message) {
 				requests = append(requests, m.limitLease(message.Node, message.Request))
 			}
-		case promise.RenewResponse:
-			responses = append(responses, message)
-		case promise.SendVoters:
+		case wire.Response:
+			responses = append(responses, promise.RenewResponse(message))
+		case wire.Voters:
 			responses = append(responses, message.Voters)
 		}
 	}
@@ -484,7 +482,7 @@ func (m *Manager) noteRole(view *state.State) {
 }
 
 // send sends message to a node. A message to this node itself is delivered at the end of the step.
-func (m *Manager) send(to string, message promise.Message) {
+func (m *Manager) send(to string, message wire.Message) {
 	if to == m.options.Self.Node {
 		m.loopback = append(m.loopback, message)
 		return
@@ -510,7 +508,7 @@ func (m *Manager) armTimer() {
 func (m *Manager) stepClient(event promise.ClientEvent) {
 	var (
 		revoked  []netip.Addr
-		deadline *promise.Instant
+		deadline *uptime.Instant
 		acquired []promise.Acquire
 		requests []promise.SendRequest
 	)
@@ -546,7 +544,7 @@ func (m *Manager) stepClient(event promise.ClientEvent) {
 		m.stepClient(promise.Used{Addresses: used})
 	}
 	for _, request := range requests {
-		m.send(request.To, promise.RenewMessage{Node: m.options.Self.Node, Request: request.Request})
+		m.send(request.To, wire.Renewal{Node: m.options.Self.Node, Request: request.Request})
 	}
 	if len(revoked) > 0 || deadline != nil {
 		m.release(gate.needsNoGrant)
@@ -565,7 +563,7 @@ func (m *Manager) publishChallenged() {
 	m.contestedSince = nil
 	for ip, confirmedAt := range m.client.Contested() {
 		if m.contestedSince == nil {
-			m.contestedSince = map[netip.Addr]promise.Instant{}
+			m.contestedSince = map[netip.Addr]uptime.Instant{}
 		}
 		m.contestedSince[ip] = cmp.Or(previous[ip], m.now)
 		if min(confirmedAt, m.now).Sub(m.contestedSince[ip]) <= m.timing.PromiseDuration(m.timing.Lease) {
@@ -613,7 +611,7 @@ func (m *Manager) release(isSafe func(netip.Addr) bool) {
 func (m *Manager) publishLease() {
 	previous := m.Status()
 	expiry := m.leaseExpiry(previous.Expiry)
-	hadLease := previous.AcquiredAt != Never
+	hadLease := previous.AcquiredAt != uptime.Never
 	hasLease := m.now.Before(expiry)
 	lease := m.options.Replica.View().Profile.Lease
 
@@ -631,7 +629,7 @@ func (m *Manager) publishLease() {
 		m.status.AcquiredAt = m.now
 		m.losses.end(m.now)
 	case hadLease && !hasLease:
-		m.status.AcquiredAt = Never
+		m.status.AcquiredAt = uptime.Never
 		m.losses.begin(m.now, previous.Expiry, lease, linkProblem)
 	}
 	m.mu.Unlock()
@@ -656,7 +654,7 @@ func (m *Manager) publishLease() {
 
 // leaseExpiry returns the expiry to publish in place of previous. Right after the voters have changed, a new voter has
 // not responded yet; the lease from the old voters then still counts.
-func (m *Manager) leaseExpiry(previous promise.Instant) promise.Instant {
+func (m *Manager) leaseExpiry(previous uptime.Instant) uptime.Instant {
 	if index := m.client.ConfigIndex(); index != m.configIndex {
 		m.configIndex = index
 		m.carriedExpiry = previous
@@ -695,7 +693,7 @@ func (m *Manager) publishStartupWait() {
 }
 
 // admit records the arrival of a renewal and reports whether the voter may handle it.
-func (m *Manager) admit(message promise.RenewMessage) bool {
+func (m *Manager) admit(message wire.Renewal) bool {
 	view := m.options.Replica.View()
 	entry := view.Nodes[message.Node]
 	isRemoved := entry == nil && m.caughtUp
@@ -753,9 +751,9 @@ func (m *Manager) stepVoter(event promise.VoterEvent) {
 		case promise.StoreMaxLease:
 			m.writers.Go(func() { m.storeMaxLease(action.Lease) })
 		case promise.RenewResponse:
-			m.send(m.nodeOf[action.LeaseID], action)
+			m.send(m.nodeOf[action.LeaseID], wire.Response(action))
 		case promise.SendVoters:
-			m.send(m.nodeOf[action.To], action)
+			m.send(m.nodeOf[action.To], wire.Voters(action))
 		}
 	}
 }
@@ -806,13 +804,13 @@ func (m *Manager) retryMaxLease() {
 	}
 }
 
-func (m *Manager) voterDeadline() promise.Instant {
+func (m *Manager) voterDeadline() uptime.Instant {
 	if m.voter != nil {
 		if deadline, ok := m.voter.Deadline(); ok {
 			return deadline
 		}
 	}
-	return Never
+	return uptime.Never
 }
 
 // Restart-hold: a lease that outlasts a restart of the daemon.
@@ -822,7 +820,7 @@ const extensionStep = 100 * time.Millisecond
 
 // ExtendUntil makes the node request a lease that lasts until end, as soon as the log permits the node an extended
 // lease. An end of 0 cancels the request; what has been granted stays granted.
-func (m *Manager) ExtendUntil(end promise.Instant) {
+func (m *Manager) ExtendUntil(end uptime.Instant) {
 	m.mu.Lock()
 	m.extendUntil = end
 	m.mu.Unlock()
@@ -830,7 +828,7 @@ func (m *Manager) ExtendUntil(end promise.Instant) {
 }
 
 // ExtendedUntil returns the end that was passed to ExtendUntil, or 0 if that has passed or there is none.
-func (m *Manager) ExtendedUntil() promise.Instant {
+func (m *Manager) ExtendedUntil() uptime.Instant {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.options.Clock.Now().Before(m.extendUntil) {
@@ -929,7 +927,7 @@ func (m *Manager) Challenged() map[netip.Addr]bool {
 }
 
 // LastTick returns when the timer last fired, which it does at least once a second unless the Manager is stuck.
-func (m *Manager) LastTick() promise.Instant {
+func (m *Manager) LastTick() uptime.Instant {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.lastTick

@@ -11,9 +11,11 @@ import (
 
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/e2e/poll"
 )
 
@@ -42,7 +44,7 @@ func TestPartitionedHolderStepsDown(t *testing.T) {
 	c.expect("after the partition", failover, "b: 1 2")
 	clustertest.Diff(t, "notified", true, loop.Woken(changed))
 	clustertest.Diff(t, "has a lease", false, a.HasLease())
-	clustertest.Diff(t, "acquired at", Never, a.Status().AcquiredAt)
+	clustertest.Diff(t, "acquired at", uptime.Never, a.Status().AcquiredAt)
 	clustertest.Diff(t, "granted addresses", 0, len(a.gate.Granted()))
 	a.partitioned = false
 	c.expectThroughout("when the partition has healed", lease, "b: 1 2")
@@ -166,7 +168,7 @@ func TestStaleReportIsNoChallenge(t *testing.T) {
 	b.want(2, promise.Chosen, "1 2")
 	c.run(time.Millisecond)
 	c.inFlight = slices.DeleteFunc(c.inFlight, func(d datagram) bool {
-		_, isRenewal := d.message.(promise.RenewMessage)
+		_, isRenewal := d.message.(wire.Renewal)
 		return d.from == b && isRenewal
 	})
 	c.run(time.Millisecond)

@@ -3,8 +3,8 @@ package lease
 import (
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 )
 
 // QuorumLoss describes a period in which this node had no lease, including the time that its daemon was not running.
@@ -13,9 +13,9 @@ type QuorumLoss struct {
 	// Why is the probable cause.
 	Why state.Reason
 	// Since is when the last acknowledged renewal was sent. It is 0 if that is unknown.
-	Since promise.Instant
+	Since uptime.Instant
 	// Until is when the node acquired a lease again. It is 0 while the loss lasts.
-	Until promise.Instant
+	Until uptime.Instant
 }
 
 // Duration returns an upper bound for how long the loss lasted. It returns 0 if that is unknown or the loss goes on.
@@ -27,7 +27,7 @@ func (l QuorumLoss) Duration() time.Duration {
 }
 
 // EndedWithin reports whether there was a loss that ended less than d before now.
-func (l QuorumLoss) EndedWithin(now promise.Instant, d time.Duration) bool {
+func (l QuorumLoss) EndedWithin(now uptime.Instant, d time.Duration) bool {
 	return l.Why.Cause != "" && l.Until != 0 && now.Sub(l.Until) < d
 }
 
@@ -35,14 +35,14 @@ func (l QuorumLoss) EndedWithin(now promise.Instant, d time.Duration) bool {
 type lossTracker struct {
 	node      string
 	last      QuorumLoss
-	steppedAt promise.Instant // when the Manager's current step began
-	stalled   time.Duration   // the time between the previous step and the current one
-	slept     time.Duration   // the length of a suspension that no loss has been attributed to yet
+	steppedAt uptime.Instant // when the Manager's current step began
+	stalled   time.Duration  // the time between the previous step and the current one
+	slept     time.Duration  // the length of a suspension that no loss has been attributed to yet
 }
 
 // newLossTracker returns a tracker whose first loss is the downtime of the daemon. sameBoot is true if a previous
 // process is known to have run since the host booted.
-func newLossTracker(o Options, now promise.Instant, sameBoot bool) lossTracker {
+func newLossTracker(o Options, now uptime.Instant, sameBoot bool) lossTracker {
 	t := lossTracker{node: o.Self.Node, steppedAt: now}
 	switch lastLease := o.Disk.LastQuorum(); {
 	case o.Adopted != nil: // the lease was not interrupted
@@ -60,7 +60,7 @@ func newLossTracker(o Options, now promise.Instant, sameBoot bool) lossTracker {
 }
 
 // step records that the Manager is running, after the machine was suspended for slept.
-func (t *lossTracker) step(now promise.Instant, slept time.Duration) {
+func (t *lossTracker) step(now uptime.Instant, slept time.Duration) {
 	t.stalled = now.Sub(t.steppedAt)
 	t.steppedAt = now
 	if slept != 0 {
@@ -69,7 +69,7 @@ func (t *lossTracker) step(now promise.Instant, slept time.Duration) {
 }
 
 // begin records that quorum was lost. expiry is when the lease was due to expire.
-func (t *lossTracker) begin(now, expiry promise.Instant, lease time.Duration, linkProblem string) {
+func (t *lossTracker) begin(now, expiry uptime.Instant, lease time.Duration, linkProblem string) {
 	why := state.Reason{Node: t.node}
 	switch {
 	case t.slept != 0:
@@ -89,7 +89,7 @@ func (t *lossTracker) begin(now, expiry promise.Instant, lease time.Duration, li
 }
 
 // end records that the node has a lease again.
-func (t *lossTracker) end(now promise.Instant) {
+func (t *lossTracker) end(now uptime.Instant) {
 	t.last.Until = now
 	if cause := t.last.Why.Cause; cause != state.DaemonStalled && cause != state.HostSuspended {
 		t.last.Why.For = t.last.Duration()

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/storage"
 	"vipd/vip"
 	"vipd/vip/announce"
@@ -82,12 +82,12 @@ type Server struct {
 	guardSpec     uint64 // the index of the specification that guard was computed from
 	guardFinal    bool   // guard only changes with the specification
 	unguarded     unguardedAddresses
-	refreshes     int             // since the fence was last verified
-	unfencedSince promise.Instant // since when restoring the fence has failed
+	refreshes     int            // since the fence was last verified
+	unfencedSince uptime.Instant // since when restoring the fence has failed
 
-	mu         loop.Mutex      // guards the following fields and the host's addresses; never held during a transaction
-	stuckSince promise.Instant // since when the kernel has refused to remove an address
-	served     []vip.Address   // what the host should be serving
+	mu         loop.Mutex     // guards the following fields and the host's addresses; never held during a transaction
+	stuckSince uptime.Instant // since when the kernel has refused to remove an address
+	served     []vip.Address  // what the host should be serving
 
 	// Reading the kernel's addresses is slow if there are many, so the result of the last update is reused.
 	lastWanted  []vip.Address

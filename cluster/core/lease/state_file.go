@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"vipd/cluster/core/promise"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 )
 
 // stateVersion is the first byte of the saved state. Fields are encoded by position, so increase it whenever
@@ -47,8 +49,8 @@ type stateFile struct {
 	opened    uint64
 	leaseID   promise.LeaseID
 
-	paidAt   promise.Instant // when the cost of the saves so far has been paid off
-	isErased bool            // the state was erased instead of saved, for lack of budget
+	paidAt   uptime.Instant // when the cost of the saves so far has been paid off
+	isErased bool           // the state was erased instead of saved, for lack of budget
 }
 
 func newStateFile(o Options) stateFile {
@@ -122,14 +124,12 @@ func (f *stateFile) write(data []byte) error {
 }
 
 func encodeState(saved savedState) []byte {
-	return append([]byte{stateVersion}, promise.Encode(&saved)...)
+	return wire.Append([]byte{stateVersion}, &saved)
 }
 
 func decodeState(data []byte) (savedState, error) {
 	if data[0] != stateVersion {
 		return savedState{}, fmt.Errorf("state has version %d, want %d", data[0], stateVersion)
 	}
-	var saved savedState
-	err := promise.Decode(data[1:], &saved)
-	return saved, err
+	return wire.Decode[savedState](data[1:])
 }

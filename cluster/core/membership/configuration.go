@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 )
 
 // ErrTooEarly is returned for a change that would be unsafe while an earlier lease may still be running.
@@ -46,7 +47,7 @@ type Configuration struct {
 // restartHold is a restart-hold in the state, and when this process first saw it.
 type restartHold struct {
 	index  uint64
-	seenAt promise.Instant
+	seenAt uptime.Instant
 }
 
 // NewConfiguration returns a Configuration that permits no change of the voters before Lead is called.

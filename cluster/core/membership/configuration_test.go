@@ -6,28 +6,28 @@ import (
 	"time"
 
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/e2e/poll"
 )
 
 // manualClock advances only when the test says so.
 type manualClock struct {
 	platform.Clock
-	now       promise.Instant
+	now       uptime.Instant
 	suspended time.Duration
 }
 
-func (c *manualClock) Now() promise.Instant     { return c.now }
+func (c *manualClock) Now() uptime.Instant      { return c.now }
 func (c *manualClock) Suspended() time.Duration { return c.suspended }
 func (c *manualClock) advance(d time.Duration)  { c.now = c.now.Add(d) }
 
 // settledLeader returns the Configuration of node a, which has led alone for a minute.
 func settledLeader(t *testing.T) (*Configuration, *consensus.Node, *manualClock) {
 	raft := clustertest.RaftOfOne(t)
-	clock := &manualClock{now: promise.Instant(time.Hour)}
+	clock := &manualClock{now: uptime.Instant(time.Hour)}
 	c := NewConfiguration(ConfigurationOptions{Clock: clock, Raft: raft, MaxLease: func() time.Duration { return 0 }})
 	clustertest.Diff(t, "allowed before the election", false, c.MayChangeVoters())
 	c.term = raft.Term()

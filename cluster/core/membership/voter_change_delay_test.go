@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/uptime"
 )
 
 func TestVoterChangeDelay(t *testing.T) {
@@ -13,13 +13,13 @@ func TestVoterChangeDelay(t *testing.T) {
 	var d voterChangeDelay
 	over := func(what string, at time.Duration, want bool) {
 		t.Helper()
-		clustertest.Diff(t, "a change may start "+what, want, d.Over(promise.Instant(at), lease, margin))
+		clustertest.Diff(t, "a change may start "+what, want, d.Over(uptime.Instant(at), lease, margin))
 	}
 	over("before an election", time.Hour, false)
 	d.Elected(0)
 	over("while leases of the old voters may last", lease+margin, false)
 	over("when they have expired", lease+lease/100+margin, true)
-	d.Restart(promise.Instant(2 * time.Second))
+	d.Restart(uptime.Instant(2 * time.Second))
 	over("right after a change", 3*time.Second, false)
 	over("a lease after it", 4*time.Second, true)
 	d.Deposed()

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/storage"
 )
 
@@ -121,9 +121,9 @@ func (p *Peers) SelfMoved() bool {
 }
 
 // Send sends a datagram to a member. It may get lost.
-func (p *Peers) Send(to string, message promise.Message) {
+func (p *Peers) Send(to string, message wire.Message) {
 	if n := p.Raft.View().Nodes[to]; n != nil {
-		p.send(n, promise.MarshalMessage(message))
+		p.send(n, wire.Marshal(message))
 	}
 }
 
@@ -132,8 +132,8 @@ func (p *Peers) Send(to string, message promise.Message) {
 //
 // A wrong address is harmless, because a voter grants only if its own log has the request's configuration. Responses must go
 // through Send, which sends nothing to a removed node.
-func (p *Peers) SendRenewal(voter string, renewal promise.RenewMessage) {
-	data := promise.MarshalMessage(renewal)
+func (p *Peers) SendRenewal(voter string, renewal wire.Renewal) {
+	data := wire.Marshal(renewal)
 	if n := p.Raft.View().Nodes[voter]; n != nil {
 		p.send(n, data)
 		return
@@ -145,9 +145,9 @@ func (p *Peers) SendRenewal(voter string, renewal promise.RenewMessage) {
 }
 
 // SendTo sends a datagram to several members.
-func (p *Peers) SendTo(names []string, message promise.Message) {
-	data := promise.MarshalMessage(message)
-	if len(data) > promise.MaxDatagram {
+func (p *Peers) SendTo(names []string, message wire.Message) {
+	data := wire.Marshal(message)
+	if len(data) > wire.MaxDatagram {
 		return // Raft or the next report has the same information
 	}
 	nodes := p.Raft.View().Nodes
@@ -159,8 +159,8 @@ func (p *Peers) SendTo(names []string, message promise.Message) {
 }
 
 // SendToSaved sends a datagram to the members in [Peers.List], for a node that has no state yet.
-func (p *Peers) SendToSaved(message promise.Message) {
-	data := promise.MarshalMessage(message)
+func (p *Peers) SendToSaved(message wire.Message) {
+	data := wire.Marshal(message)
 	for _, peer := range p.List() {
 		p.sendToAddress(peer.Name, peer.Gossip, data)
 	}

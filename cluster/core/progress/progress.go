@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 )
 
 // maxBody limits what is decoded. A real message has a few hundred bytes.
@@ -41,7 +42,7 @@ type Options struct {
 	Clock   platform.Clock
 	Replica consensus.Replica
 	// Broadcast sends a datagram to all other members. The datagram may get lost.
-	Broadcast func(promise.Message)
+	Broadcast func(wire.Message)
 	// Own returns this node's Guarded and Secret. The Tracker adds the rest.
 	Own func() Progress
 }
@@ -65,7 +66,7 @@ type received struct {
 	Progress
 	incarnation string
 	seq         uint64
-	at          promise.Instant
+	at          uptime.Instant
 }
 
 // NewTracker returns a Tracker that sends nothing before Run.
@@ -99,13 +100,13 @@ func (t *Tracker) send(seq uint64) {
 	own.Disk = Disk{DataDirID: self.DataDirID, End: t.options.Replica.LastPersisted()}
 	own.CommandVersion = state.CommandVersion
 	body, _ := json.Marshal(own) // strings and numbers always encode
-	message := promise.ProgressMessage{Node: self.Node, Incarnation: self.Incarnation, Seq: seq, Body: body}
+	message := wire.Progress{Node: self.Node, Incarnation: self.Incarnation, Seq: seq, Body: body}
 	t.Receive(message)
 	t.options.Broadcast(message)
 }
 
 // Receive stores a member's message, unless a newer one is known.
-func (t *Tracker) Receive(m promise.ProgressMessage) {
+func (t *Tracker) Receive(m wire.Progress) {
 	next := received{incarnation: m.Incarnation, seq: m.Seq, at: t.options.Clock.Now()}
 	if len(m.Body) > maxBody || json.Unmarshal(m.Body, &next.Progress) != nil {
 		return

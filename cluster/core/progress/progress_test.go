@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 )
 
 // send passes the progress of a process of node b to a Tracker.
@@ -17,7 +18,7 @@ func send(t *testing.T, tracker *Tracker, incarnation string, seq uint64, sent P
 	t.Helper()
 	body, err := json.Marshal(sent)
 	clustertest.Check(t, err)
-	tracker.Receive(promise.ProgressMessage{Node: "b", Incarnation: incarnation, Seq: seq, Body: body})
+	tracker.Receive(wire.Progress{Node: "b", Incarnation: incarnation, Seq: seq, Body: body})
 }
 
 func diskAt(dataDirID string, index uint64) Disk {
@@ -70,7 +71,7 @@ func TestGuardedByAll(t *testing.T) {
 
 type manualClock struct {
 	platform.Clock
-	now promise.Instant
+	now uptime.Instant
 }
 
-func (c *manualClock) Now() promise.Instant { return c.now }
+func (c *manualClock) Now() uptime.Instant { return c.now }

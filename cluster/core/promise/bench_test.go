@@ -3,11 +3,13 @@ package promise
 import (
 	"net/netip"
 	"testing"
+
+	"vipd/cluster/uptime"
 )
 
 // BenchmarkRenewThousandAddresses measures the steady state, in which a client only renews its addresses.
 func BenchmarkRenewThousandAddresses(b *testing.B) {
-	now := Instant(1).Add(fast.PromiseDuration(fast.Lease))
+	now := uptime.Instant(1).Add(fast.PromiseDuration(fast.Lease))
 	client := NewClient(7, 0, fast)
 	config := VotersCommitted{Index: 1, Names: []string{"n0", "n1", "n2"}}
 	voters := map[string]*Voter{}
@@ -58,7 +60,7 @@ func BenchmarkVoterAfterPartition(b *testing.B) {
 		ip := netip.AddrFrom4([4]byte{10, 0, byte(i / claimants >> 8), byte(i / claimants)})
 		claims[id] = append(claims[id], Claim{Address: ip, Number: 1, Generation: 1, Rank: i % claimants})
 	}
-	now := Instant(1).Add(fast.PromiseDuration(fast.Lease))
+	now := uptime.Instant(1).Add(fast.PromiseDuration(fast.Lease))
 	for b.Loop() {
 		v := NewVoter("n0", 1, 1, fast, fast.Lease)
 		v.Step(now, Tick{})

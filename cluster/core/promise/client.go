@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"vipd/cluster/uptime"
 )
 
 // ClientEvent is an input of [Client.Step].
@@ -52,7 +54,7 @@ type SendRequest struct {
 type Revoke struct{ Address netip.Addr }
 
 // SetDeadline sets when the fence must shut for all addresses, which may be earlier than before. 0 means now.
-type SetDeadline struct{ At Instant }
+type SetDeadline struct{ At uptime.Instant }
 
 // Acquire permits the host to serve an address. Vacant is as in [Grant].
 type Acquire struct {
@@ -76,15 +78,15 @@ type Client struct {
 	claims       journal[Claim]
 	preemptedAt  map[netip.Addr]voterSet // for each held address, the voters that report a chosen challenger
 
-	deadline    Instant // when the fence shuts; 0 if no address is held
-	removing    bool    // some revoked address has not been removed yet
-	hasLease    bool    // a quorum acknowledges the renewals
-	lastRequest uint64  // the number of the latest request
-	round       uint64  // the number of the latest request that went to all voters
-	roundSentAt Instant // when that request was sent
-	renewNow    bool    // a request to all voters is due at once
+	deadline    uptime.Instant // when the fence shuts; 0 if no address is held
+	removing    bool           // some revoked address has not been removed yet
+	hasLease    bool           // a quorum acknowledges the renewals
+	lastRequest uint64         // the number of the latest request
+	round       uint64         // the number of the latest request that went to all voters
+	roundSentAt uptime.Instant // when that request was sent
+	renewNow    bool           // a request to all voters is due at once
 
-	claimsChangedAt Instant // when a claim or a release last changed
+	claimsChangedAt uptime.Instant // when a claim or a release last changed
 
 	// headStart is how early the client gives up an address whose grants expire before the lease. The fence has one
 	// deadline and closes before it, so such an address would otherwise interrupt all others.
@@ -95,14 +97,14 @@ type Client struct {
 type peer struct {
 	bit             voterSet
 	session         uint64
-	previousSession uint64        // has ended; responses that name it are late
-	number          uint64        // of the latest acknowledged request
-	expiry          Instant       // of this voter's grants
-	grantsAcked     uint64        // the client knows the voter's grants up to this change
-	claimsAcked     uint64        // the voter knows the client's claims up to this change
-	hasMoreGrants   bool          // its latest response was full
-	renewNow        bool          // a request to this voter is due at once
-	roundTrip       time.Duration // smoothed; 0 if unknown
+	previousSession uint64         // has ended; responses that name it are late
+	number          uint64         // of the latest acknowledged request
+	expiry          uptime.Instant // of this voter's grants
+	grantsAcked     uint64         // the client knows the voter's grants up to this change
+	claimsAcked     uint64         // the voter knows the client's claims up to this change
+	hasMoreGrants   bool           // its latest response was full
+	renewNow        bool           // a request to this voter is due at once
+	roundTrip       time.Duration  // smoothed; 0 if unknown
 }
 
 // voterSet has one bit per voter. Most addresses are granted by the same set, so their expiry is computed only once.
@@ -110,14 +112,14 @@ type voterSet uint64
 
 // address is an address that the client claims or has claimed.
 type address struct {
-	Claim                 // as told to the voters
-	want         Want     // the latest one
-	granted      voterSet // the voters that grant the current claim
-	vacant       voterSet // those among them that know of no previous holder
-	held         bool     // the host may serve it
-	unused       bool     // it was vacant when acquired, and [Used] has not arrived yet
-	removing     bool     // it is revoked but stays claimed until [Removed], so that no other client acquires it
-	carriedUntil Instant  // the expiry of the grants under an earlier voter configuration
+	Claim                       // as told to the voters
+	want         Want           // the latest one
+	granted      voterSet       // the voters that grant the current claim
+	vacant       voterSet       // those among them that know of no previous holder
+	held         bool           // the host may serve it
+	unused       bool           // it was vacant when acquired, and [Used] has not arrived yet
+	removing     bool           // it is revoked but stays claimed until [Removed], so that no other client acquires it
+	carriedUntil uptime.Instant // the expiry of the grants under an earlier voter configuration
 }
 
 // NewClient returns the client of a new process. previous is the client of the preceding process on this host if that
@@ -134,7 +136,7 @@ func NewClient(id, previous LeaseID, timing Timing) *Client {
 }
 
 // Step handles an event and returns the actions to perform, in order. now must never decrease.
-func (c *Client) Step(now Instant, event ClientEvent) []ClientAction {
+func (c *Client) Step(now uptime.Instant, event ClientEvent) []ClientAction {
 	lastChange := c.claims.last
 	c.handle(now, event)
 	actions := c.updateHeld(now)
@@ -145,7 +147,7 @@ func (c *Client) Step(now Instant, event ClientEvent) []ClientAction {
 }
 
 // Deadline returns when the next [Tick] is due.
-func (c *Client) Deadline() Instant {
+func (c *Client) Deadline() uptime.Instant {
 	switch {
 	case c.deadline == 0:
 		return c.nextRenewal()
@@ -157,14 +159,14 @@ func (c *Client) Deadline() Instant {
 }
 
 // LeaseExpiry returns until when a quorum of the voters keeps this client's sessions. It returns 0 if none does.
-func (c *Client) LeaseExpiry() Instant { return c.quorumExpiry(^voterSet(0)) }
+func (c *Client) LeaseExpiry() uptime.Instant { return c.quorumExpiry(^voterSet(0)) }
 
 // ConfigIndex returns the log index of the voter configuration that defines the client's quorum.
 func (c *Client) ConfigIndex() uint64 { return c.voters.Index }
 
 // LatestExpiry returns until when any voter keeps a session of this client.
-func (c *Client) LatestExpiry() Instant {
-	var latest Instant
+func (c *Client) LatestExpiry() uptime.Instant {
+	var latest uptime.Instant
 	for _, p := range c.peers {
 		latest = max(latest, p.expiry)
 	}
@@ -180,7 +182,7 @@ func (c *Client) RoundTrip(voter string) time.Duration {
 }
 
 // GrantedUntil returns until when a quorum of the voters grants ip to this client. It returns 0 if none does.
-func (c *Client) GrantedUntil(ip netip.Addr) Instant {
+func (c *Client) GrantedUntil(ip netip.Addr) uptime.Instant {
 	if a := c.addresses[ip]; a != nil {
 		return c.quorumExpiry(a.granted)
 	}
@@ -203,15 +205,15 @@ func (c *Client) Challenged() map[netip.Addr]bool {
 
 // Contested returns the held addresses for which any voter reports a challenger, even if no quorum does, or nil. Each maps to
 // the time at which the client sent the latest request that such a voter has acknowledged.
-func (c *Client) Contested() map[netip.Addr]Instant {
-	var contested map[netip.Addr]Instant
+func (c *Client) Contested() map[netip.Addr]uptime.Instant {
+	var contested map[netip.Addr]uptime.Instant
 	for ip, reporters := range c.preemptedAt {
 		for _, p := range c.peers {
 			if reporters&p.bit == 0 || !c.addresses[ip].held {
 				continue
 			}
 			if contested == nil {
-				contested = map[netip.Addr]Instant{}
+				contested = map[netip.Addr]uptime.Instant{}
 			}
 			contested[ip] = max(contested[ip], p.expiry.Add(-c.timing.Lease))
 		}
@@ -224,7 +226,7 @@ func (c *Client) Contested() map[netip.Addr]Instant {
 //
 // A quorum alone is not enough for a node that is about to go. That quorum may include the node's own voter, and a successor
 // would then need the grant of a voter that has missed the release.
-func (c *Client) Settled(now Instant) bool {
+func (c *Client) Settled(now uptime.Instant) bool {
 	hasAcknowledged := func(p *peer) bool { return p.session != 0 && p.claimsAcked >= c.claims.last }
 	isChangeRecent := now.Sub(c.claimsChangedAt) < c.timing.Lease
 	for _, p := range c.peers {
@@ -237,7 +239,7 @@ func (c *Client) Settled(now Instant) bool {
 
 // AwaitsGrants reports whether a voter that still responds may have more grants for the client, and no quorum has sent all
 // its grants.
-func (c *Client) AwaitsGrants(now Instant) bool {
+func (c *Client) AwaitsGrants(now uptime.Instant) bool {
 	if c.isQuorum(func(p *peer) bool { return p.number >= c.round && !p.hasMoreGrants }) {
 		return false
 	}
@@ -261,8 +263,8 @@ func (c *Client) isQuorum(matches func(*peer) bool) bool {
 
 // quorumExpiry returns until when a quorum, drawn only from voters, keeps its grants. It returns 0 if voters is too
 // small for a quorum.
-func (c *Client) quorumExpiry(voters voterSet) Instant {
-	expiries := make([]Instant, 0, 8)
+func (c *Client) quorumExpiry(voters voterSet) uptime.Instant {
+	expiries := make([]uptime.Instant, 0, 8)
 	for _, p := range c.peers {
 		if voters&p.bit != 0 {
 			expiries = append(expiries, p.expiry)
@@ -277,9 +279,9 @@ func (c *Client) quorumExpiry(voters voterSet) Instant {
 }
 
 // nextRenewal returns when the next request to all voters is due.
-func (c *Client) nextRenewal() Instant {
+func (c *Client) nextRenewal() uptime.Instant {
 	if len(c.peers) == 0 {
-		return never
+		return uptime.Never
 	}
 	wait := c.timing.Renew
 	needsNewVoter := c.deadline != 0 && c.LeaseExpiry() == 0
@@ -304,7 +306,7 @@ func (c *Client) nextRenewal() Instant {
 
 // Events.
 
-func (c *Client) handle(now Instant, event ClientEvent) {
+func (c *Client) handle(now uptime.Instant, event ClientEvent) {
 	switch event := event.(type) {
 	case Tick:
 	case Batch[ClientEvent]:
@@ -486,7 +488,7 @@ func (c *Client) publish(a *address) {
 	c.renewNow = true
 }
 
-func (c *Client) handleResponse(now Instant, r RenewResponse) {
+func (c *Client) handleResponse(now uptime.Instant, r RenewResponse) {
 	p := c.peers[r.Voter]
 	if p == nil || r.LeaseID != c.id || r.Number < p.number {
 		return
@@ -571,7 +573,7 @@ func (c *Client) isPreempted(a *address) bool {
 
 // measureRoundTrip updates the round-trip time, which rises at once and falls slowly. A response echoes the expiry of
 // its request, which was sent one lease before that.
-func (c *Client) measureRoundTrip(now Instant, p *peer, r RenewResponse) {
+func (c *Client) measureRoundTrip(now uptime.Instant, p *peer, r RenewResponse) {
 	sample := now.Sub(r.Expiry) + c.timing.Lease
 	if r.Number >= c.round {
 		sample = min(sample, now.Sub(c.roundSentAt)) // the voter may have shortened the lease
@@ -602,11 +604,11 @@ func (c *Client) addressesInPlay() []*address {
 }
 
 // updateHeld acquires what a quorum grants, and revokes what is no longer granted or wanted.
-func (c *Client) updateHeld(now Instant) []ClientAction {
+func (c *Client) updateHeld(now uptime.Instant) []ClientAction {
 	var revocations, acquisitions []ClientAction
-	var deadline Instant
-	expiries := map[voterSet]Instant{}
-	horizon := func(margin time.Duration) Instant { return max(now, min(now.Add(margin), c.LeaseExpiry()-1)) }
+	var deadline uptime.Instant
+	expiries := map[voterSet]uptime.Instant{}
+	horizon := func(margin time.Duration) uptime.Instant { return max(now, min(now.Add(margin), c.LeaseExpiry()-1)) }
 	keepBeyond := horizon(c.headStart)
 	// Grants that are about to expire are not worth acquiring. Those of another voter may be on their way.
 	acquireBeyond := horizon(max(c.headStart, c.timing.Renew/2))
@@ -661,7 +663,7 @@ func (c *Client) headStartFor(left time.Duration) time.Duration {
 }
 
 // sendRequests returns the requests that are due.
-func (c *Client) sendRequests(now Instant) []ClientAction {
+func (c *Client) sendRequests(now uptime.Instant) []ClientAction {
 	// A client without a lease releases everything and claims nothing. The voters may still hear it, and it could
 	// otherwise keep another client from a quorum without ever reaching one itself.
 	hasLease := c.deadline != 0 || now.Before(c.LeaseExpiry())

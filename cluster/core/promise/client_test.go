@@ -6,25 +6,26 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/uptime"
 	"vipd/vip/fence"
 )
 
 // started returns a voter that has finished its startup wait, and the time at which it did.
-func started(name string) (*Voter, Instant) {
+func started(name string) (*Voter, uptime.Instant) {
 	v := NewVoter(name, 1, 1, fast, fast.Lease)
-	now := Instant(1).Add(fast.PromiseDuration(fast.Lease))
+	now := uptime.Instant(1).Add(fast.PromiseDuration(fast.Lease))
 	v.Step(now, LogConfigured{1})
 	v.Step(now, Tick{})
 	return v, now
 }
 
 // exchange gives a client an event, and then delivers its requests and their responses until none is left.
-func exchange(now Instant, c *Client, voter *Voter, event ClientEvent, moreVoters ...*Voter) {
+func exchange(now uptime.Instant, c *Client, voter *Voter, event ClientEvent, moreVoters ...*Voter) {
 	deliver(now, c, c.Step(now, event), voter, moreVoters...)
 }
 
 // deliver is like exchange, but begins with actions that the client has already returned.
-func deliver(now Instant, c *Client, actions []ClientAction, voter *Voter, moreVoters ...*Voter) {
+func deliver(now uptime.Instant, c *Client, actions []ClientAction, voter *Voter, moreVoters ...*Voter) {
 	for _, action := range actions {
 		send, _ := action.(SendRequest)
 		for _, v := range append(moreVoters, voter) {

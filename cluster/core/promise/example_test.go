@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"vipd/cluster/core/promise"
+	"vipd/cluster/uptime"
 )
 
 // Two nodes want the same address from a single voter. The second gets it one lease and a margin after the last
@@ -14,7 +15,7 @@ func Example() {
 	timing := promise.Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: 10 * time.Millisecond}
 	voters := promise.VotersCommitted{Index: 1, Names: []string{"voter"}}
 	address := netip.MustParseAddr("192.0.2.1")
-	start := promise.Instant(time.Hour)
+	start := uptime.Instant(time.Hour)
 	now := start
 
 	// The voter booted long ago, so its startup wait is over.

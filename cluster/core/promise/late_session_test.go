@@ -4,13 +4,15 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"vipd/cluster/uptime"
 )
 
 // wiring connects a holder, a successor and three voters. Messages arrive at once unless the test interferes with the
 // holder's.
 type wiring struct {
 	t       *testing.T
-	now     Instant
+	now     uptime.Instant
 	voters  map[string]*Voter
 	clients map[LeaseID]*Client
 	serving map[LeaseID]bool
@@ -27,7 +29,7 @@ var wiredVoters = []string{"v1", "v2", "v3"}
 func newWiring(t *testing.T) *wiring {
 	w := &wiring{
 		t:       t,
-		now:     Instant(1).Add(fast.PromiseDuration(fast.Lease)),
+		now:     uptime.Instant(1).Add(fast.PromiseDuration(fast.Lease)),
 		voters:  map[string]*Voter{},
 		clients: map[LeaseID]*Client{},
 		serving: map[LeaseID]bool{},

@@ -14,29 +14,11 @@ package promise
 
 import (
 	"cmp"
-	"math"
 	"net/netip"
 	"time"
+
+	"vipd/cluster/uptime"
 )
-
-// Instant is a time in nanoseconds on a machine's lease clock. That clock runs at the rate of the hardware, includes
-// suspensions and never jumps. Only instants from the same boot of the same machine can be compared.
-type Instant int64
-
-// never is later than any instant that a clock returns.
-const never = Instant(math.MaxInt64)
-
-// Add returns t+d.
-func (t Instant) Add(d time.Duration) Instant { return t + Instant(d) }
-
-// Sub returns t-u.
-func (t Instant) Sub(u Instant) time.Duration { return time.Duration(t - u) }
-
-// Before reports whether t is earlier than u.
-func (t Instant) Before(u Instant) bool { return t < u }
-
-// After reports whether t is later than u.
-func (t Instant) After(u Instant) bool { return t > u }
 
 // Timing holds the durations of the protocol.
 type Timing struct {
@@ -95,20 +77,26 @@ type RenewRequest struct {
 	Session     uint64         // as numbered by the voter; 0 if the client relies on no grant of this voter
 	Number      uint64         // increases with each request of the client
 	Lease       time.Duration  // the requested lease, counted from when this request was sent
-	Expiry      Instant        // the end of that lease on the client's clock, for the voter to echo
+	Expiry      uptime.Instant // the end of that lease on the client's clock, for the voter to echo
 	ConfigIndex uint64         // the log index of the voter configuration that defines the client's quorum
 	Claims      Changes[Claim] // not acknowledged yet; empty while the client has no lease
 	GrantsAcked uint64         // the client knows the grants up to this change
+}
+
+// Renewal is a request with the name of the node that sends it.
+type Renewal struct {
+	Node    string
+	Request RenewRequest
 }
 
 // RenewResponse is sent by a voter for each request, and whenever a session's grants or challengers change.
 type RenewResponse struct {
 	Voter       string
 	LeaseID     LeaseID
-	Session     uint64  // 0 if the session has ended
-	Number      uint64  // of the latest request
-	Expiry      Instant // the session's grants are valid until this instant on the client's clock
-	ClaimsAcked uint64  // the voter knows the claims up to this change
+	Session     uint64         // 0 if the session has ended
+	Number      uint64         // of the latest request
+	Expiry      uptime.Instant // the session's grants are valid until this instant on the client's clock
+	ClaimsAcked uint64         // the voter knows the claims up to this change
 	Grants      Changes[Grant]
 	Challengers []Claim // claims that precede the client's own on addresses that it has been granted
 }

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"vipd/cluster/uptime"
 )
 
 var (
@@ -155,7 +157,7 @@ func (w *cluster) blockedUntil() time.Duration {
 }
 
 // trueTime returns the true time at which the host's clock will show t.
-func (h *host) trueTime(t Instant) time.Duration {
+func (h *host) trueTime(t uptime.Instant) time.Duration {
 	return h.w.now + time.Duration(float64(t-h.clock())/h.rate)
 }
 

@@ -5,12 +5,14 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"vipd/cluster/uptime"
 )
 
 // VoterState is what a voter's next process needs in order to honor its grants. It is valid only within one boot.
 type VoterState struct {
 	Timing      Timing
-	GrantAfter  Instant // the end of the startup wait, or 0
+	GrantAfter  uptime.Instant // the end of the startup wait, or 0
 	LastSession uint64
 	LogConfig   uint64
 	Voters      VotersCommitted
@@ -23,7 +25,7 @@ type SessionState struct {
 	LeaseID                                      LeaseID
 	Number, LastRequest, ClaimsAcked, LastChange uint64
 	// Expiry is the session's expiry at the time of saving. Renewals may have extended it since.
-	Expiry Instant
+	Expiry uptime.Instant
 	// Lease is the longest lease that those renewals may have granted.
 	Lease  time.Duration
 	Claims []Claim
@@ -71,7 +73,7 @@ func (s *session) state() SessionState {
 
 // ResumeVoter returns a voter that honors the grants of a dead process from the same boot. Ordinary renewals are not
 // saved, so it assumes that every session was renewed just now.
-func ResumeVoter(name string, now Instant, state VoterState) *Voter {
+func ResumeVoter(name string, now uptime.Instant, state VoterState) *Voter {
 	v := NewVoter(name, now, state.LastSession, state.Timing, state.MaxLease)
 	v.grantAfter = state.GrantAfter
 	v.logConfig = state.LogConfig
@@ -118,7 +120,7 @@ type ClientState struct {
 // PeerState is the saved form of a client's session with one voter.
 type PeerState struct {
 	Bit, Session, Number     uint64
-	Expiry                   Instant
+	Expiry                   uptime.Instant
 	GrantsAcked, ClaimsAcked uint64
 }
 

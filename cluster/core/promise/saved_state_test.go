@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"vipd/cluster/uptime"
 )
 
 var (
@@ -16,7 +18,7 @@ var (
 // crashingVoter is a voter that may crash at any time and resume from its last saved state.
 type crashingVoter struct {
 	*Voter
-	now      Instant
+	now      uptime.Instant
 	saved    VoterState
 	requests uint64
 }

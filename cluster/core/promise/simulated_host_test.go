@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"vipd/cluster/uptime"
 )
 
 // host is a machine of a simulated cluster, with its clock, kernel and disk, and a process with a client and a voter.
@@ -24,7 +26,7 @@ type host struct {
 
 	// The fence.
 	open  map[netip.Addr]bool
-	until Instant
+	until uptime.Instant
 
 	// The process.
 	client *Client
@@ -50,11 +52,11 @@ type disk struct {
 func (h *host) String() string { return h.name }
 
 // clock reads the machine's own clock.
-func (h *host) clock() Instant { return 1 + Instant(float64(h.w.now-h.booted)*h.rate) }
+func (h *host) clock() uptime.Instant { return 1 + uptime.Instant(float64(h.w.now-h.booted)*h.rate) }
 
 // serves reports whether the host serves an address. Its kernel shuts the fence as late as it is allowed to.
 func (h *host) serves(x netip.Addr) bool {
-	return h.open[x] && !h.paused && (h.unfenced || h.clock() < h.until+Instant(kernelLate))
+	return h.open[x] && !h.paused && (h.unfenced || h.clock() < h.until+uptime.Instant(kernelLate))
 }
 
 // boot starts the machine, and the process on it.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"time"
+
+	"vipd/cluster/uptime"
 )
 
 // The explorer stores each state as bytes, in a canonical form: states with the same future have equal bytes. Instants
@@ -23,9 +25,9 @@ const domains = 10
 type stateCodec struct {
 	*searchSpace
 	reading bool
-	passed  Instant // the time that passes while the state is written
-	bytes   []byte  // the output so far; its capacity is large enough that it is never reallocated
-	rest    []byte  // the input that is left to read
+	passed  uptime.Instant // the time that passes while the state is written
+	bytes   []byte         // the output so far; its capacity is large enough that it is never reallocated
+	rest    []byte         // the input that is left to read
 	marks   []mark
 	inUse   [domains][]uint64 // the numbers that have been written, by domain
 	groups  [][][]byte        // runs of interchangeable parts of the output
@@ -162,7 +164,7 @@ func (c *stateCodec) grantsAck(t *session, n *uint64) {
 }
 
 // instant encodes a deadline, or 0 for none. Deadlines that passed long ago are all equal.
-func (c *stateCodec) instant(t *Instant, beyond Instant) {
+func (c *stateCodec) instant(t *uptime.Instant, beyond uptime.Instant) {
 	n := 0
 	if *t != 0 {
 		n = int(max(*t-c.passed, now0-beyond)-now0+beyond) + 1
@@ -170,13 +172,13 @@ func (c *stateCodec) instant(t *Instant, beyond Instant) {
 	if n = c.small(n); c.reading {
 		*t = 0
 		if n != 0 {
-			*t = now0 - beyond + Instant(n-1)
+			*t = now0 - beyond + uptime.Instant(n-1)
 		}
 	}
 }
 
 // end encodes an instant that is irrelevant once it has passed.
-func (c *stateCodec) end(t *Instant) {
+func (c *stateCodec) end(t *uptime.Instant) {
 	n := 0
 	if !c.reading {
 		n = int(max(*t-c.passed-now0, 0))
@@ -184,7 +186,7 @@ func (c *stateCodec) end(t *Instant) {
 	if n = c.small(n); c.reading {
 		*t = 0
 		if n != 0 {
-			*t = now0 + Instant(n)
+			*t = now0 + uptime.Instant(n)
 		}
 	}
 }

@@ -4,14 +4,16 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"vipd/cluster/uptime"
 )
 
 // This file defines the explorer's model of a cluster and how each part of it is encoded; see state_codec_test.go.
 
 const (
-	now0 = Instant(1000) // the current time; when time passes, all other instants move back
-	tick = Instant(12)   // the smallest step of time; large enough that fractions of an interval are not 0
-	late = tick          // how late a kernel may shut its fence
+	now0 = uptime.Instant(1000) // the current time; when time passes, all other instants move back
+	tick = uptime.Instant(12)   // the smallest step of time; large enough that fractions of an interval are not 0
+	late = tick                 // how late a kernel may shut its fence
 
 	newest = 100 // higher than any number in a decoded state
 )
@@ -27,7 +29,7 @@ type state struct {
 	saved        []savedSession // by lease ID
 	savedLease   time.Duration  // the ordinary lease in the voter's saved state
 	config       int            // the index in searchSpace.configs of the newest committed configuration
-	nextChangeAt Instant        // the voters do not change again before this instant
+	nextChangeAt uptime.Instant // the voters do not change again before this instant
 	disk         time.Duration  // the maximum lease on the voter's disk
 	storing      time.Duration  // the maximum lease that is being written, or 0
 	spare        [][]*session   // reusable memory, by voter and lease ID
@@ -36,7 +38,7 @@ type state struct {
 // savedSession has the fields of a session that may be outdated in the voter's saved state.
 type savedSession struct {
 	lastRequest uint64
-	expiry      Instant
+	expiry      uptime.Instant
 	lease       time.Duration
 }
 

@@ -9,9 +9,9 @@ import (
 
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/progress"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
@@ -82,7 +82,7 @@ func proposerOf(node string, raft *consensus.Node) *Proposer {
 // supports tells a proposer which command version a node supports.
 func supports(p *Proposer, node string, version int) {
 	body := fmt.Appendf(nil, `{"command_version":%d}`, version)
-	p.Progress.Receive(promise.ProgressMessage{Node: node, Incarnation: "r-" + node, Seq: 1, Body: body})
+	p.Progress.Receive(wire.Progress{Node: node, Incarnation: "r-" + node, Seq: 1, Body: body})
 }
 
 // A node that does not support the cluster's command version stops.

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 )
 
 // At is the time of every command in tests.
@@ -82,7 +82,7 @@ func Give(s *state.State, to string, names ...string) state.Command {
 }
 
 // BootNow returns the current time of the host's lease clock.
-func BootNow() promise.Instant { return platform.HostClock().Now() }
+func BootNow() uptime.Instant { return platform.HostClock().Now() }
 
 // CheckNamed returns a check for a process of the same name.
 func CheckNamed(name string) state.Check {

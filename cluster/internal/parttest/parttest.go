@@ -10,9 +10,9 @@ import (
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/progress"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/platform"
 )
@@ -29,7 +29,7 @@ func Deliver(t testing.TB, store *health.Store, node string, report health.Repor
 	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
 	seq := uint64(time.Now().UnixNano())
-	store.Receive(promise.ReportMessage{Node: node, Incarnation: report.Incarnation, Seq: seq, Body: body})
+	store.Receive(wire.Report{Node: node, Incarnation: report.Incarnation, Seq: seq, Body: body})
 }
 
 // ProposerOf returns a proposer that accepts every command, and has received no progress.

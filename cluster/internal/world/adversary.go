@@ -12,6 +12,7 @@ import (
 	"vipd/cluster/core"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
 	"vipd/cluster/script"
 	"vipd/vip"
@@ -147,8 +148,8 @@ func (a *adversary) argument(ctx context.Context, m method, parameter reflect.Ty
 		return pick(a.services.Raft.View(), state.New())
 	case *script.Command:
 		return prepareOf(pick(groupsOf(a.world.setup)...))
-	case *promise.ReportMessage:
-		return promise.ReportMessage{Node: a.node(), Incarnation: "forged", Seq: a.number(), Body: []byte(`{"applied":1}`)}
+	case *wire.Report:
+		return wire.Report{Node: a.node(), Incarnation: "forged", Seq: a.number(), Body: []byte(`{"applied":1}`)}
 	case *func() string:
 		return func() string { return "a lie" }
 	case *chan<- struct{}:

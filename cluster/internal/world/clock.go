@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 	"vipd/vip/clock"
 )
 
@@ -39,11 +39,11 @@ func (c *driftingClock) until(at int64) time.Duration {
 type processClock struct{ *process }
 
 // Now implements platform.Clock.
-func (c processClock) Now() promise.Instant {
+func (c processClock) Now() uptime.Instant {
 	w := c.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return promise.Instant(c.host.hardware.now())
+	return uptime.Instant(c.host.hardware.now())
 }
 
 // NewTimer implements platform.Clock.

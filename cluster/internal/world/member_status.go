@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 	"vipd/cluster/wiring"
 )
 
@@ -80,7 +80,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		rolledBack:   m.Raft.RolledBack() != nil,
 		isOnlyVoter:  m.Raft.IsOnlyVoter(),
 		diskFailed:   m.Raft.DiskErr() != nil,
-		hasLease:     m.Lease.Status().AcquiredAt != lease.Never || len(m.Gate.Granted()) > 0,
+		hasLease:     m.Lease.Status().AcquiredAt != uptime.Never || len(m.Gate.Granted()) > 0,
 	}
 	if m.Raft.Leads() {
 		status.leadsSince = cmp.Or(previous.leadsSince, time.Now())

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/uptime"
 )
 
 // The history should show every lasting change of a subject, such as a check or an interface, but only the fact that a
@@ -23,14 +23,14 @@ type eventDamper map[string]pause
 
 type pause struct {
 	length time.Duration
-	until  promise.Instant
+	until  uptime.Instant
 }
 
 // due compares the failing subjects with those that are recorded as failing; both map to messages. It returns the changes
 // to record now, sorted by subject, and the time until the next one is due, or zero if none is held back. A subject in
 // unknown stays as it is recorded.
 func (d eventDamper) due(
-	now promise.Instant, recorded, failing map[string]string, unknown map[string]bool,
+	now uptime.Instant, recorded, failing map[string]string, unknown map[string]bool,
 ) (due []state.HealthChange, next time.Duration) {
 	subjects := map[string]string{}
 	maps.Copy(subjects, failing)
@@ -53,7 +53,7 @@ func (d eventDamper) due(
 const maxEventText = 200 // bytes
 
 // record starts the pauses of subjects whose changes have been committed.
-func (d eventDamper) record(now promise.Instant, changes []state.HealthChange) {
+func (d eventDamper) record(now uptime.Instant, changes []state.HealthChange) {
 	for _, c := range changes {
 		p := d[c.Subject]
 		if now.Sub(p.until) > stableAfter {

@@ -4,21 +4,21 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/uptime"
 )
 
 // testDamper is a damper with a clock and the history so far.
 type testDamper struct {
 	eventDamper
-	now      promise.Instant
+	now      uptime.Instant
 	recorded map[string]string
 	changes  []state.HealthChange
 }
 
 func newTestDamper() *testDamper {
-	return &testDamper{eventDamper: eventDamper{}, now: promise.Instant(time.Hour), recorded: map[string]string{}}
+	return &testDamper{eventDamper: eventDamper{}, now: uptime.Instant(time.Hour), recorded: map[string]string{}}
 }
 
 // observe advances the clock, presents the failing subjects, and records the changes that are due. It returns those,

@@ -10,11 +10,11 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/lease"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/cluster/status"
+	"vipd/cluster/uptime"
 )
 
 // restFactor is how long Outages rests after a snapshot, as a multiple of the time that the snapshot took.
@@ -44,9 +44,9 @@ type Outages struct {
 	ended loop.Topic // is notified when this node has ended an outage
 
 	mu             sync.Mutex
-	firstSampledAt promise.Instant
-	sampledAt      promise.Instant
-	seenLoss       promise.Instant // the start of the latest loss of the lease at that time
+	firstSampledAt uptime.Instant
+	sampledAt      uptime.Instant
+	seenLoss       uptime.Instant // the start of the latest loss of the lease at that time
 	seenLapse      lease.Lapse
 	groups         map[string]*timeline
 	finished       []outage
@@ -69,7 +69,7 @@ func (o *Outages) Run(ctx context.Context) error {
 	return nil
 }
 
-func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, lapse lease.Lapse, now promise.Instant) {
+func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, lapse lease.Lapse, now uptime.Instant) {
 	view := in.State
 	if self := view.Nodes[o.opts.Node]; self == nil || self.IsWitness() {
 		return
@@ -153,7 +153,7 @@ func (o *Outages) applyClients(t *timeline, group string, service status.Service
 // advance moves a timeline to the current snapshot, and begins a new period if the group works again or has moved. The
 // caller holds mu.
 func (o *Outages) advance(
-	t *timeline, services status.Services, view *state.State, group string, service status.Service, now promise.Instant,
+	t *timeline, services status.Services, view *state.State, group string, service status.Service, now uptime.Instant,
 ) {
 	previous := t.current
 	t.current = service

@@ -13,9 +13,9 @@ import (
 	"vipd/cluster/control/serving"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/uptime"
 )
 
 // The history must not keep Raft busy, least of all during a failover.
@@ -48,8 +48,8 @@ type Recorder struct {
 	damper     eventDamper
 	active     []state.GroupActive // measured, and not yet committed
 	pending    *state.RecordEvents // proposed, but not known to be committed
-	dueSince   promise.Instant     // zero if there is nothing to record
-	proposedAt promise.Instant
+	dueSince   uptime.Instant      // zero if there is nothing to record
+	proposedAt uptime.Instant
 
 	mu        sync.Mutex
 	takeovers map[string]serving.Takeover // not yet measured, by group
@@ -181,7 +181,7 @@ func (r *Recorder) add(view *state.State, active state.GroupActive) {
 	r.active = append(r.active, active)
 }
 
-func wallClock(at, now promise.Instant) time.Time { return time.Now().Add(at.Sub(now)) }
+func wallClock(at, now uptime.Instant) time.Time { return time.Now().Add(at.Sub(now)) }
 
 // describe returns the event for an outage that this node has ended, and consumes the takeover that ended it. The
 // caller holds mu.
@@ -292,7 +292,7 @@ func (r *Recorder) compose(cluster health.Cluster) (*state.RecordEvents, time.Du
 }
 
 // committed forgets the events of the pending batch, which is in the log now.
-func (r *Recorder) committed(view *state.State, now promise.Instant) {
+func (r *Recorder) committed(view *state.State, now uptime.Instant) {
 	for _, active := range r.pending.Active {
 		r.logOutage(view, active)
 	}

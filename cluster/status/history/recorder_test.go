@@ -13,10 +13,11 @@ import (
 	"vipd/cluster/control/check"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/serving"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
 )
 
 // testRecorder is the recorder of node b, with a fake in place of Raft.
@@ -58,13 +59,13 @@ func (r *testRecorder) report(t *testing.T, report health.Report) {
 	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
 	r.reportSeq++
-	r.opts.Health.Receive(promise.ReportMessage{Node: "b", Incarnation: "r-b", Seq: r.reportSeq, Body: body})
+	r.opts.Health.Receive(wire.Report{Node: "b", Incarnation: "r-b", Seq: r.reportSeq, Body: body})
 }
 
 // flush runs the recorder without its rate limits until it has nothing left to propose.
 func (r *testRecorder) flush(t *testing.T) {
 	t.Helper()
-	const longAgo = promise.Instant(1)
+	const longAgo = uptime.Instant(1)
 	for range 20 {
 		r.dueSince = longAgo
 		r.proposedAt = longAgo
@@ -147,7 +148,7 @@ func TestEventsAreBatchedAndRateLimited(t *testing.T) {
 // Only an orderly handover is timed exactly. Without a known success, the downtime is unknown, and never a guess.
 func TestDowntime(t *testing.T) {
 	const ms = time.Millisecond
-	const end = promise.Instant(time.Hour)
+	const end = uptime.Instant(time.Hour)
 	web := clustertest.Group("web", "10.0.0.1/24")
 	withRelease := clustertest.Group("db", "10.0.0.2/24")
 	withRelease.Release = &state.Hook{Path: "/release", Timeout: time.Second}

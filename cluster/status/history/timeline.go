@@ -1,9 +1,9 @@
 package history
 
 import (
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status"
+	"vipd/cluster/uptime"
 )
 
 // timeline is what this node has seen of one group.
@@ -20,7 +20,7 @@ type timeline struct {
 type period struct {
 	holder string
 	// from is the earliest time at which the period can have begun. It is zero if this process does not know one.
-	from, until promise.Instant
+	from, until uptime.Instant
 	isOrderly   bool // the holder handed the group over, and nothing had failed
 	hadClients  bool // a service check has passed from another host
 }
@@ -29,7 +29,7 @@ type period struct {
 type outage struct {
 	group    string
 	after    period
-	endedAt  promise.Instant
+	endedAt  uptime.Instant
 	problem  string // see timeline
 	heldHere bool
 	doubted  string
@@ -43,7 +43,7 @@ type outage struct {
 }
 
 // interrupt ends the last period at a time between two snapshots.
-func (t *timeline) interrupt(at promise.Instant, problem string) {
+func (t *timeline) interrupt(at uptime.Instant, problem string) {
 	t.current.Works = false
 	t.last.until = min(t.last.until, at)
 	t.last.isOrderly = false
@@ -51,7 +51,7 @@ func (t *timeline) interrupt(at promise.Instant, problem string) {
 }
 
 // revise applies the previous holder's own account, which can arrive just after the takeover.
-func (o *outage) revise(services status.Services, view *state.State, now promise.Instant) {
+func (o *outage) revise(services status.Services, view *state.State, now uptime.Instant) {
 	node, ago := services.HandedOver(o.group)
 	// A holder that this node has seen can have served again while this node was cut off.
 	isNews := node != o.after.holder || now.Add(-ago).Sub(o.after.until) > view.Profile.Lease
@@ -69,7 +69,7 @@ func (o *outage) revise(services status.Services, view *state.State, now promise
 
 // follow updates the end of the last period.
 func (t *timeline) follow(
-	services status.Services, group string, service status.Service, now promise.Instant, isContinuous bool,
+	services status.Services, group string, service status.Service, now uptime.Instant, isContinuous bool,
 ) {
 	continues := service.Works && service.Holder == t.last.holder
 	if t.current.Works && (continues || isContinuous) {
@@ -80,7 +80,7 @@ func (t *timeline) follow(
 }
 
 // shorten moves the end of the period back to the holder's last known success, but not beyond its start.
-func (p *period) shorten(services status.Services, group string, now promise.Instant) {
+func (p *period) shorten(services status.Services, group string, now uptime.Instant) {
 	if p.holder == "" {
 		return
 	}
