@@ -29,6 +29,7 @@ linters:
             - { pkg: vipd/cluster/status, desc: safety must not depend on the status tier }
             - { pkg: vipd/cluster/api, desc: safety must not depend on the status tier }
             - { pkg: vipd/cluster/condition, desc: only control and status describe problems }
+            - { pkg: vipd/cluster/explain, desc: safety must not depend on explanations }
         control:
           files: ["**/cluster/{condition,control}/**", "!$test"]
           deny:
@@ -38,6 +39,7 @@ linters:
           files: ["**/cluster/{control,status}/**", "!$test"]
           deny:
             - { pkg: vipd/vip/fence, desc: only the core may touch the fence }
+            - { pkg: vipd/cluster/core/promise, desc: only the core speaks the lease protocol }
         below-the-tiers:
           files: ["**/{vip,vrrp,bond,storage}/**", "!**/e2e/**", "!$test"]
           deny:

@@ -234,7 +234,7 @@ func (n *Node) forgetCluster() error {
 func (n *Node) stopMember() error {
 	r := n.member.Swap(nil)
 	if r != nil {
-		r.Lease.ExtendUntil(0)
+		r.RestartHold.ExtendUntil(0)
 	}
 	return r.stop()
 }

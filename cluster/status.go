@@ -37,6 +37,7 @@ func (n *Node) Member() (*admin.Member, error) {
 		Keyring:   m.Keyring,
 		Rotator:   m.Rotator,
 		Lease:     m.Lease,
+		Hold:      m.RestartHold,
 		Local:     m,
 		Waiter:    m,
 		Hosts:     m,
@@ -76,7 +77,7 @@ func (n *Node) SinceLastTick() time.Duration {
 	if m == nil {
 		return 0
 	}
-	return m.Clock.Now().Sub(m.Lease.LastTick())
+	return m.Clock.Now().Sub(m.LastTick())
 }
 
 // waiting returns what this node lacks before it can take part.

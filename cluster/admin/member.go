@@ -35,17 +35,16 @@ type Member struct {
 	Keyring   *trust.Keyring
 	Rotator   *rotation.Rotator
 	Lease     Lease
+	Hold      *lease.RestartHold
 	Local     Local
 	Waiter    Waiter
 	Hosts     Hosts
 }
 
-// Lease is the part of [lease.Manager] that the handlers use.
+// Lease is the part of [lease.Lease] that the handlers use.
 type Lease interface {
 	HasLease() bool
 	Status() lease.Status
-	ExtendUntil(end uptime.Instant)
-	AdoptionPending() bool
 }
 
 // Local provides what only this node knows or can do. [wiring.Member] implements it and documents the methods.
@@ -56,6 +55,7 @@ type Local interface {
 	ReleaseGroups(ctx context.Context, progress api.Progress) error
 	FenceTimeLeft() time.Duration
 	KeptUntil() uptime.Instant
+	AdoptionPending() bool
 	DroppedPackets() map[string]uint64
 	TokenPeers() []storage.Peer
 }

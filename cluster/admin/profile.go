@@ -7,7 +7,6 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status"
 )
@@ -47,7 +46,7 @@ func checkLeaseIsFeasible(in status.Input, lease time.Duration) error {
 			fast++
 		}
 	}
-	if len(tooSlow) == 0 || fast >= promise.Quorum(len(in.State.Voters.Names)) {
+	if len(tooSlow) == 0 || fast >= in.State.Voters.Quorum() {
 		return nil
 	}
 	return fmt.Errorf("with a lease of %v, %s would have no quorum, because %s; choose a lease of at least twice that",

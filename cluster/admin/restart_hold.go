@@ -36,7 +36,7 @@ func (h handler) RestartHold(
 		profile:    in.State.Profile,
 		fenced:     in.Local.Fence.Enforced,
 		hasLease:   h.Lease.HasLease(),
-		catchingUp: h.Lease.AdoptionPending(),
+		catchingUp: h.Local.AdoptionPending(),
 	}
 	for group := range own.Routers {
 		request.vrrpGroup = group
@@ -45,10 +45,10 @@ func (h handler) RestartHold(
 		return api.RestartHoldResult{}, err
 	}
 	until := h.Clock.Now().Add(r.Duration)
-	h.Lease.ExtendUntil(until)
+	h.Hold.ExtendUntil(until)
 	progress(fmt.Sprintf("asking the voters for a lease of %v", r.Duration))
 	if err := h.awaitExtendedLease(ctx, r.Duration, until); err != nil {
-		h.Lease.ExtendUntil(0)
+		h.Hold.ExtendUntil(0)
 		return api.RestartHoldResult{}, err
 	}
 	return api.RestartHoldResult{

@@ -11,7 +11,6 @@ import (
 	"vipd/cluster/control/check"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
 )
@@ -57,7 +56,7 @@ func simulate(
 		return api.SimulateResult{}, err
 	}
 	voters := len(view.Voters.Names)
-	if left := remainingVoters(view, r.NodesDown); left < promise.Quorum(voters) {
+	if left := remainingVoters(view, r.NodesDown); left < view.Voters.Quorum() {
 		result.Assumed = append(result.Assumed,
 			fmt.Sprintf("only %d of %d voters remain, so there is no quorum", left, voters))
 		outcomes = withoutQuorum(view, outcomes)

@@ -35,6 +35,7 @@ import (
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/wire"
+	"vipd/cluster/explain"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/vip"
@@ -78,6 +79,8 @@ type Options struct {
 	RetestOn func(context.Context, *state.Node, state.Check) (passes bool, err error)
 	// SendConnections calls [tickle.Tickler.Receive] on another host.
 	SendConnections func(context.Context, *state.Node, []tickle.Part) error
+	// LastLoss returns this node's current or most recent loss of quorum.
+	LastLoss func() explain.QuorumLoss
 }
 
 // Control is the control tier of one member. Its exported components serve the operator's commands and the status tier.
@@ -194,22 +197,23 @@ func (c *Control) addHealth() {
 		Peers:    c.core.Network,
 		Host:     c.core.Host,
 		Links:    o.Links,
-		Serves:   c.core.Gate.Serves,
+		Serves:   c.core.Fence.Serves,
 		Compose:  c.composeReport,
 		Triggers: []*loop.Topic{&c.Outdated, c.core.Lease.Changes(), c.core.DiskChanged},
 	})
-	c.core.Lease.ExplainLossesWith(func() string { return c.Health.Cluster().Own().LinkProblem() })
 }
 
 // addLeader creates the duties that run while this node leads.
 func (c *Control) addLeader() {
 	log := c.options.Log
-	c.Nodes = leader.Nodes{Self: c.core.Self, Lease: c.core.Lease, MayHaveExtendedLease: c.core.Voters.MayHaveExtendedLease}
+	c.Nodes = leader.Nodes{
+		Self: c.core.Self, Lease: c.core.Lease.Status, Renewals: c.core.Renewals, MayHaveExtendedLease: c.core.Voters.MayHaveExtendedLease,
+	}
 	c.Transfer = leader.NewTransfer(leader.TransferOptions{
 		Log:              log,
 		Raft:             c.core.Raft,
 		Health:           c.Health,
-		SinceLastRenewal: c.core.Lease.SinceLastRenewal,
+		SinceLastRenewal: c.core.Renewals.SinceLastRenewal,
 	})
 	scheduler := leader.NewScheduler(leader.SchedulerOptions{
 		Log:     log,

@@ -58,6 +58,7 @@ func (c *Control) addHolder() {
 		Log:             o.Log,
 		Health:          c.Health,
 		Lease:           c.core.Lease,
+		RestartHold:     c.core.RestartHold,
 		Gate:            c.core.Gate,
 		Server:          c.core.Server,
 		Host:            c.core.Host,
@@ -66,6 +67,8 @@ func (c *Control) addHolder() {
 		Scripts:         hook.Handover{Node: c.core.Self.Node, Log: o.Log, Scripts: c.scripts()},
 		Inherited:       c.core.Inherited,
 		GuardedByAll:    c.core.Progress.GuardedByAll,
+		MaxDowntime:     c.core.Renewals.MaxDowntime,
+		LastLoss:        o.LastLoss,
 		LinkHealth:      o.Links.Health,
 		RunChecks:       c.Checks.Once,
 		RunCheckOn:      checkPeers{c}.Retest,
@@ -108,7 +111,7 @@ func (c *Control) addHooks() {
 		Replica:        c.core.Raft,
 		Holder:         c.Addresses,
 		SetRoutes:      c.options.Kernel.SetRoutes,
-		KeptForRestart: c.core.Gate.Kept,
+		KeptForRestart: c.core.RestartHold.Kept,
 		HostChanged:    &c.Addresses.HostChanged,
 		StatusChanged:  &c.Outdated,
 	})
@@ -142,7 +145,7 @@ func (c *Control) addHooks() {
 		Node: c.core.Self.Node, Replica: c.core.Raft, MayRun: c.core.Scripts.MayRun, StatusChanged: &c.Outdated,
 	})
 	limitRouting := c.options.Kernel.LimitRouting
-	if !c.core.Gate.Enforced() {
+	if !c.core.Fence.Enforced() {
 		limitRouting = func(time.Duration) error { return nil } // `fence: none` means no packet filter at all
 	}
 	c.routed = hook.NewRoutingFence(hook.RoutingFenceOptions{
@@ -151,7 +154,7 @@ func (c *Control) addHooks() {
 		Holder:         c.Addresses,
 		LimitRouting:   limitRouting,
 		LeaseLeft:      func() time.Duration { return c.core.Gate.Deadline().Sub(c.options.Clock.Now()) },
-		KeptForRestart: c.core.Gate.Kept,
+		KeptForRestart: c.core.RestartHold.Kept,
 	})
 }
 
@@ -235,12 +238,12 @@ func (c *Control) avoidedWhileBooting() map[string]string {
 }
 
 func (c *Control) fenceConditions() []condition.Condition {
-	switch {
+	switch removedAt := c.core.Fence.Status().RemovedAt; {
 	case c.options.IsWitness() || c.core.Raft.View().Nodes[c.core.Self.Node].IsWitness():
 		return nil // A witness holds nothing, so its packet filter does not matter.
-	case !c.core.Gate.Enforced():
+	case !c.core.Fence.Enforced():
 		return []condition.Condition{condition.OfNode(condition.FenceDisabled, c.core.Self.Node, "")}
-	case c.core.Gate.RemovedWithin(fenceRemovalReportedFor):
+	case removedAt != 0 && c.options.Clock.Now().Sub(removedAt) < fenceRemovalReportedFor:
 		return []condition.Condition{condition.OfNode(condition.FenceRemoved, c.core.Self.Node, "")}
 	}
 	return nil

@@ -18,10 +18,9 @@ func (c *Control) composeReport() health.Report {
 
 	// The lease.
 	report.NoLease = !c.core.Lease.HasLease()
-	lease := c.core.Lease.Status()
-	report.StartupWait = !lease.PastStartupWait
-	if lease.LastLoss.EndedWithin(c.options.Clock.Now(), quorumLossReportedFor) {
-		report.QuorumLostFor = lease.LastLoss.Duration()
+	report.StartupWait = !c.core.Voter.Status().PastStartupWait
+	if loss := c.options.LastLoss(); loss.EndedWithin(c.options.Clock.Now(), quorumLossReportedFor) {
+		report.QuorumLostFor = loss.Duration()
 	}
 
 	// Virtual routers, addresses and hooks.

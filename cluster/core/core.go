@@ -74,8 +74,12 @@ type Core struct {
 	configuration *membership.Configuration
 
 	// The lease.
-	Lease        *lease.Manager
+	Lease        *lease.Lease
+	Voter        *lease.Voter
+	RestartHold  *lease.RestartHold
 	Gate         *lease.Gate
+	BootID       string
+	manager      *lease.Manager
 	host         *lease.Host
 	server       *lease.Server
 	announcer    platform.Announcer
@@ -111,12 +115,13 @@ func Open(o Options, id storage.Identity, profile *state.Profile, metrics promet
 	}
 	var err error
 	c.host, err = lease.OpenHost(lease.HostOptions{
-		Clock: c.Clock, Log: c.Log, Kernel: o.Kernel, Alarms: o.Alarms, Dir: o.Dir, Enforced: o.Fence,
+		Clock: c.Clock, Log: c.Log, Kernel: o.Kernel, Alarm: o.Alarms.Addresses, Observer: o.Observer, Dir: o.Dir, Enforced: o.Fence,
 	})
 	if err != nil {
 		return nil, err
 	}
 	c.Gate = c.host.Gate
+	c.RestartHold = &c.host.RestartHold
 	for _, open := range []func() error{c.openStores, c.openGossip, c.openKeyring, c.openPort, c.openRaft, c.openParts} {
 		if err := open(); err != nil {
 			return nil, errors.Join(err, c.Abandon())
@@ -186,21 +191,25 @@ func (c *Core) openLease() error {
 	if err != nil {
 		return err
 	}
-	c.Lease = lease.NewManager(lease.Options{
+	c.BootID = boot
+	c.manager = lease.NewManager(lease.Options{
 		Self:         c.Self,
 		Clock:        c.Clock,
 		Log:          c.Log,
 		Replica:      c.Raft,
 		Peers:        leaseSender{c},
 		Gate:         c.Gate,
+		RestartHold:  c.RestartHold,
+		ScriptAlarm:  c.options.Alarms.Scripts,
 		Disk:         c.Stores.Voter,
 		RuntimeStore: c.options.RuntimeStore,
 		BootID:       boot,
-		Adopted:      c.host.Adopted,
+		Observer:     c.options.Observer,
 		Fatal:        c.Fatal,
-		Metrics:      c.metrics,
 	})
-	c.announcer = lease.OpenAnnouncer(c.options.Kernel, c.Gate, c.Raft, c.metrics)
+	c.Lease = c.manager.Lease
+	c.Voter = c.manager.Voter
+	c.announcer = lease.OpenAnnouncer(c.options.Kernel, c.Gate.Fence, c.Raft, c.metrics)
 	c.opened = append(c.opened, c.announcer.Close)
 	c.server = lease.NewServer(lease.ServerOptions{
 		Self:         c.Self,
@@ -214,7 +223,9 @@ func (c *Core) openLease() error {
 		GuardedByAll: c.Progress.GuardedByAll,
 		OnGuarded:    c.Progress.SendNow,
 	})
-	c.registration = &lease.Registration{Self: c.Self, Lease: c.Lease}
+	c.registration = &lease.Registration{
+		Self: c.Self, Clock: c.Clock, Lease: c.Lease, Voter: c.Voter.Status, RestartHold: c.RestartHold, Observer: c.options.Observer,
+	}
 	c.registrar = consensus.NewSyncer(consensus.SyncerOptions{
 		Node:     c.Self.Node,
 		Log:      c.Log,
@@ -269,14 +280,14 @@ func (c *Core) Start(onMessages func([]wire.Message)) error {
 		return err
 	}
 	c.opened = append(c.opened, c.Raft.Close)
-	if adopted := c.host.Adopted; adopted != nil {
+	if adopted := c.RestartHold.Adopted; adopted != nil {
 		return c.Raft.ApplyCommitted(adopted.Index)
 	}
 	return nil
 }
 
 // Run runs the components until ctx ends or one of them fails. Afterwards the host has no virtual IP, unless
-// [lease.Gate.KeepForRestart] was called.
+// they are kept for a restart.
 func (c *Core) Run(ctx context.Context) error {
 	return loop.RunAll(ctx,
 		// The network and membership.
@@ -285,9 +296,12 @@ func (c *Core) Run(ctx context.Context) error {
 		// The log.
 		c.leadership.Run, c.configuration.Run, c.watchDisk, c.rememberSpec, c.verifier.Run, c.signIfUnsigned,
 		// The lease.
-		c.Lease.Run, c.registrar.Run, c.server.Run, c.announcer.Run, c.watchFence, c.host.StoreGuard,
+		c.manager.Run, c.registrar.Run, c.server.Run, c.announcer.Run, c.watchFence, c.host.StoreGuard,
 	)
 }
+
+// LastTick is like [lease.Manager.LastTick].
+func (c *Core) LastTick() uptime.Instant { return c.manager.LastTick() }
 
 // watchDisk runs the disk monitor. Its error is reported as fatal, so that the member still hands over its groups.
 func (c *Core) watchDisk(ctx context.Context) error {
@@ -309,7 +323,7 @@ func (c *Core) watchFence(ctx context.Context) error {
 	defer cancel()
 	verifying.Go(func() {
 		loop.Run(ctx, changed, func() time.Duration {
-			c.Gate.Verify()
+			c.Gate.Fence.Verify()
 			return loop.UntilWoken
 		})
 	})

@@ -21,7 +21,7 @@ func (c *Core) receive(datagrams [][]byte) {
 	if len(messages) == 0 {
 		return
 	}
-	c.Lease.Receive(messages...) // This comes first, so that no renewal waits for another message to be decoded.
+	c.manager.Receive(messages...) // This comes first, so that no renewal waits for another message to be decoded.
 	for _, message := range messages {
 		if message, isProgress := message.(wire.Progress); isProgress {
 			c.Progress.Receive(message)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
 	"vipd/cluster/platform"
 	"vipd/cluster/script"
@@ -37,6 +38,8 @@ type Options struct {
 	Kernel       platform.Kernel
 	RuntimeStore platform.RuntimeStore // keeps the voter's grants until the next reboot
 
+	// Observer explains lost leases.
+	Observer lease.Observer
 	// By returns the value of Command.By for a context and this node.
 	By func(ctx context.Context, node string) string
 }

@@ -8,7 +8,6 @@ import (
 
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/wire"
@@ -32,18 +31,22 @@ type Services struct {
 	// Adopted reports whether this process has taken over addresses under a restart-hold.
 	Adopted bool
 
-	Raft     Raft
-	Log      Log
-	Voters   Voters
-	Lease    Lease
-	Gate     Gate
-	Server   Server
-	Scripts  script.Executor // see [lease.Hooks]
-	Fallback Fallback
-	Host     Host
-	Disk     Disk
-	Network  Network
-	Progress Progress
+	Raft        Raft
+	Log         Log
+	Voters      Voters
+	Lease       Lease
+	Voter       Voter
+	Renewals    Renewals
+	RestartHold RestartHold
+	Gate        Gate
+	Fence       Fence
+	Server      Server
+	Scripts     script.Executor // see [lease.Hooks]
+	Fallback    Fallback
+	Host        Host
+	Disk        Disk
+	Network     Network
+	Progress    Progress
 
 	GateChanged     *loop.Topic // see [lease.Gate]
 	Refreshed       *loop.Topic // see [lease.Server.Refreshed]
@@ -78,31 +81,47 @@ type Voters interface {
 	Remove(name string) error
 }
 
-// Lease asks the voters for addresses, and describes the lease; see [lease.Manager].
+// Lease asks the voters for addresses, and describes the lease; see [lease.Lease].
 type Lease interface {
-	Claim([]promise.Want)
+	Claim([]lease.Want)
 	MarkUsed([]netip.Addr)
 	Challenged() map[netip.Addr]bool
 	Status() lease.Status
 	Changes() *loop.Topic
 	HasLease() bool
-	AdoptionPending() bool
 	SinceLeaseExpiry() time.Duration
+}
+
+// Voter describes this node's voter; see [lease.Voter].
+type Voter interface {
+	Status() lease.VoterStatus
+}
+
+// Renewals says when the other nodes have renewed their leases; see [lease.Renewals].
+type Renewals interface {
 	SinceLastRenewal(node string) time.Duration
 	VoterLongerThan(time.Duration) bool
 	MaxDowntime(node string) time.Duration
-	ExplainLossesWith(linkProblem func() string)
+}
+
+// RestartHold says whether addresses stay during a restart; see [lease.RestartHold].
+type RestartHold interface {
+	Kept() bool
+	AdoptionPending() bool
 }
 
 // Gate says what this host may serve; see [lease.Gate].
 type Gate interface {
 	Granted() map[netip.Addr]lease.Grant
 	Permits(ip netip.Addr, withoutLease bool) bool
-	Serves(ip netip.Addr) bool
 	Deadline() uptime.Instant
+}
+
+// Fence describes the kernel's packet filter; see [lease.Fence].
+type Fence interface {
+	Serves(ip netip.Addr) bool
 	Enforced() bool
-	Kept() bool
-	RemovedWithin(time.Duration) bool
+	Status() lease.FenceStatus
 }
 
 // Server puts permitted addresses on the host; see [lease.Server].
@@ -157,14 +176,18 @@ func (c *Core) Services() Services {
 		Self:            c.Self,
 		ClusterID:       c.Identity.ClusterID,
 		Inherited:       c.host.Guard().Addresses,
-		Adopted:         c.host.Adopted != nil,
+		Adopted:         c.RestartHold.Adopted != nil,
 		Raft:            c.Raft,
 		Log:             advisoryLog{c.Proposer},
 		Voters:          c.configuration,
 		Lease:           c.Lease,
+		Voter:           c.Voter,
+		Renewals:        c.Voter.Renewals,
+		RestartHold:     c,
 		Gate:            c.Gate,
+		Fence:           c.Gate.Fence,
 		Server:          c.server,
-		Scripts:         lease.Hooks{Executor: c.options.Programs, Lease: c.Lease},
+		Scripts:         lease.Hooks{Executor: c.options.Programs, Lease: c.Lease, View: c.View},
 		Fallback:        lease.Fallback{Clock: c.Clock, Gate: c.Gate, View: c.View, Status: c.Lease.Status},
 		Host:            c.host.Addresses,
 		Disk:            c.disk,

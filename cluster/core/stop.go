@@ -39,7 +39,7 @@ func (c *Core) AnnounceStop(ctx context.Context) error {
 func (c *Core) KeptUntil() uptime.Instant {
 	until := c.Lease.Status().Expiry
 	if len(c.server.OnHost()) > 0 {
-		until = min(until, c.Gate.ArmedUntil())
+		until = min(until, c.Gate.Fence.Status().ArmedUntil)
 	}
 	return until
 }
@@ -48,10 +48,10 @@ func (c *Core) KeptUntil() uptime.Instant {
 // false if the hold is nearly over, because a handover then costs less than a restart that comes too late.
 func (c *Core) AddressesMayStay() bool {
 	outlastsLease := c.KeptUntil().Sub(c.Clock.Now()) > c.View().Profile.Lease
-	return c.Lease.ExtendedUntil() != 0 && c.Gate.IsOpen() && outlastsLease
+	return c.Clock.Now().Before(c.RestartHold.Until()) && c.Gate.Fence.Status().IsOpen && outlastsLease
 }
 
-// LeaveAddresses passes the lease and the addresses to the next process. Call it after Run has returned, if the gate is
+// LeaveAddresses passes the lease and the addresses to the next process. Call it after Run has returned, if they are
 // kept for a restart. It removes the addresses instead if that fails, or if failed is not nil, and returns the error.
 func (c *Core) LeaveAddresses(failed error) error {
 	err := failed
@@ -59,7 +59,8 @@ func (c *Core) LeaveAddresses(failed error) error {
 		err = c.saveRestartHold()
 	}
 	if err != nil {
-		c.Gate.CancelKeep()
+		c.RestartHold.Keep(false)
+		c.Gate.Shut()
 		c.server.Clear()
 	}
 	return err
@@ -67,10 +68,10 @@ func (c *Core) LeaveAddresses(failed error) error {
 
 func (c *Core) saveRestartHold() error {
 	suspended := c.Clock.Suspended()
-	if c.Lease.WasSuspended() {
+	if c.manager.WasSuspended() {
 		return errors.New("keep the addresses for a restart: the machine was suspended")
 	}
-	leaseState, err := json.Marshal(c.Lease.ClientState())
+	leaseState, err := json.Marshal(c.Lease.State())
 	if err != nil {
 		return fmt.Errorf("keep the addresses for a restart: %w", err)
 	}
@@ -81,3 +82,10 @@ func (c *Core) saveRestartHold() error {
 		Addresses:  vip.IPs(c.server.OnHost()),
 	})
 }
+
+// Kept reports whether the fence and the addresses stay in place when the daemon exits.
+func (c *Core) Kept() bool { return c.RestartHold.Kept() }
+
+// AdoptionPending reports whether this process has adopted addresses under a restart-hold and has not caught up with
+// the previous process's view yet.
+func (c *Core) AdoptionPending() bool { return c.RestartHold.AdoptionPending(c.View(), c.Clock.Now()) }

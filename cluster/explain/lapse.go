@@ -1,4 +1,4 @@
-package lease
+package explain
 
 import (
 	"time"
@@ -10,22 +10,23 @@ import (
 // FenceTimeout returns for how long the kernel keeps serving after a renewal of a lease of the given length.
 func FenceTimeout(lease time.Duration) time.Duration { return fence.Timeout(lease) }
 
-// Lapse is a period in which the fence was closed, although a renewal then arrived before the lease had expired. It explains an
-// outage to operators; no decision depends on it.
+// Lapse is a period in which the fence was closed, although a renewal then arrived before the lease had expired.
 type Lapse struct{ Since, Until uptime.Instant }
 
-// LastLapse returns the most recent Lapse, or the zero value.
-func (g *Gate) LastLapse() Lapse {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.lapse
+// FenceArmed implements [lease.Observer].
+func (t *Tracker) FenceArmed(now, deadline uptime.Instant, isPassing bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if isPassing && t.fenceClosesAt != 0 && now.After(t.fenceClosesAt) {
+		t.lapse = Lapse{Since: t.fenceClosesAt, Until: now}
+		t.Lapsed.Notify()
+	}
+	t.fenceClosesAt = now.Add(FenceTimeout(deadline.Sub(now)))
 }
 
-// noteDeadline records that the fence is about to get a deadline. The caller holds mu.
-func (g *Gate) noteDeadline(now, deadline uptime.Instant) {
-	if g.open && len(g.passing) > 0 && g.closesAt != 0 && now.After(g.closesAt) && g.Enforced() {
-		g.lapse = Lapse{Since: g.closesAt, Until: now}
-		g.Changed.Notify()
-	}
-	g.closesAt = now.Add(FenceTimeout(deadline.Sub(now)))
+// LastLapse returns the most recent Lapse, or the zero value.
+func (t *Tracker) LastLapse() Lapse {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.lapse
 }

@@ -1,4 +1,4 @@
-package lease
+package explain
 
 import (
 	"github.com/prometheus/client_golang/prometheus"

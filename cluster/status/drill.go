@@ -6,8 +6,8 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
+	"vipd/cluster/explain"
 )
 
 // A node in a drill is judged like any other that has failed. This file applies the label, and allows for the one
@@ -56,4 +56,4 @@ func (c *cluster) servedWhileSilent(node string) time.Duration {
 func DrillDowntime(p state.Profile) time.Duration { return p.FailoverTime() - fenceOpenFor(p) }
 
 // fenceOpenFor returns for how long the kernel is certain to keep serving after a renewal.
-func fenceOpenFor(p state.Profile) time.Duration { return lease.FenceTimeout(p.Lease) - p.Margin }
+func fenceOpenFor(p state.Profile) time.Duration { return explain.FenceTimeout(p.Lease) - p.Margin }

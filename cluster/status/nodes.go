@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"vipd/cluster/api"
-	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
 )
 
 // Liveness returns the state of each member, by name.
@@ -90,7 +90,7 @@ func (c *cluster) reachesQuorum(node string) bool {
 			reached++
 		}
 	}
-	return reached >= promise.Quorum(len(voters))
+	return reached >= state.Voters{Names: voters}.Quorum()
 }
 
 func (c *cluster) nodeStatuses() []api.NodeStatus {

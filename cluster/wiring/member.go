@@ -14,6 +14,7 @@ import (
 	"vipd/cluster/core"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
+	"vipd/cluster/explain"
 	"vipd/cluster/status/history"
 	"vipd/cluster/status/metrics"
 	"vipd/storage"
@@ -24,6 +25,7 @@ type Member struct {
 	*core.Core
 	Control *control.Control
 	History *history.History
+	Losses  *explain.Tracker
 
 	options  Options
 	services core.Services
@@ -35,6 +37,8 @@ type Member struct {
 // stays open. With a profile, the member creates a new cluster; with nil, it joins or rejoins one.
 func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, error) {
 	m := &Member{options: o, metrics: o.Counters.NewScope()}
+	m.Losses = explain.NewTracker(o.Name, m.metrics)
+	o.Observer = m.Losses
 	o.By = api.By
 	var err error
 	m.Core, err = core.Open(o.Options, id, profile, m.metrics)
@@ -48,6 +52,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 		Clock:           m.Clock,
 		Log:             m.Log,
 		Metrics:         m.metrics,
+		LastLoss:        m.Losses.LastLoss,
 		Kernel:          o.Kernel,
 		Links:           o.Links,
 		IsWitness:       m.Keyring.IsWitness,
@@ -57,12 +62,20 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 		RetestOn:        m.retestOn,
 		SendConnections: m.sendConnections,
 	})
+	m.Losses.Begin(m.Clock.Now(), explain.Start{
+		Disk:           m.Stores.Voter,
+		BootID:         m.BootID,
+		HasPredecessor: m.Voter.Resumed,
+		HasAdopted:     m.services.Adopted,
+		LinkProblem:    func() string { return m.Control.Health.Cluster().Own().LinkProblem() },
+	})
 	m.History = history.New(history.Options{
 		Self:          m.Self,
 		Replica:       m.Raft,
 		Proposer:      m.services.Log,
-		Lease:         m.Lease,
-		Gate:          m.Gate,
+		LeaseChanged:  m.Lease.Changes(),
+		GateChanged:   &m.Gate.Changed,
+		Losses:        m.Losses,
 		Clock:         m.Clock,
 		Log:           m.Log,
 		Health:        m.Control.Health,
@@ -123,13 +136,13 @@ func (m *Member) Run(ctx context.Context) error {
 	if err := tiers.Wait(); !errors.Is(err, context.Canceled) {
 		cause = errors.Join(cause, err)
 	}
-	if m.Gate.Kept() {
+	if m.Kept() {
 		cause = m.LeaveAddresses(cause)
 	}
-	if !m.Gate.Kept() {
+	if !m.Kept() {
 		m.Control.Addresses.Clear()
 	}
-	stopNotifier(m.Gate.Kept())
+	stopNotifier(m.Kept())
 	return cause
 }
 

@@ -9,7 +9,6 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/mesh"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status"
 )
@@ -37,8 +36,8 @@ func (m *Member) localFacts(cluster health.Cluster) status.Local {
 		Cluster:          m.Identity.ClusterID,
 		Lease:            max(m.Lease.Status().Expiry.Sub(now), 0),
 		CatchingUp:       m.isCatchingUp(cluster),
-		ReceivesRenewals: m.Lease.VoterLongerThan(view.Profile.Lease),
-		Fence:            &api.FenceCounters{Enforced: m.options.Fence, Open: m.Gate.IsOpen()},
+		ReceivesRenewals: m.Voter.Renewals.VoterLongerThan(view.Profile.Lease),
+		Fence:            &api.FenceCounters{Enforced: m.options.Fence, Open: m.Gate.Fence.Status().IsOpen},
 		Commands:         &api.Commands{Version: version, MaxCommandVersion: state.CommandVersion, Behind: behind},
 	}
 	if local.Lease > 0 || m.Raft.HasLeader() {
@@ -47,7 +46,7 @@ func (m *Member) localFacts(cluster health.Cluster) status.Local {
 	if local.Lease == 0 {
 		local.NoQuorumReason = m.noQuorumReason(view)
 		// Right after a stall, the last loss on record is still the one before.
-		if loss := m.Lease.Status().LastLoss; loss.Since != 0 && loss.Until == 0 {
+		if loss := m.Losses.LastLoss(); loss.Since != 0 && loss.Until == 0 {
 			local.QuorumLostAt = time.Now().Add(-now.Sub(loss.Since))
 		}
 	}
@@ -57,7 +56,7 @@ func (m *Member) localFacts(cluster health.Cluster) status.Local {
 	if !m.Keyring.Credentials.IsValid() {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.WitnessKeysInvalid, m.Self.Node, ""))
 	}
-	if m.Lease.Status().Replaced {
+	if m.Voter.Status().Replaced {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.DuplicateNode, m.Self.Node, ""))
 	}
 	if view.Nodes[m.Self.Node] == nil { // The status reads only the reports of members, and the view is empty after a boot.
@@ -82,7 +81,7 @@ func (m *Member) removalDetail(view *state.State) string {
 // live node. A node whose report is merely outstanding must not be taken for one that has failed.
 func (m *Member) isCatchingUp(cluster health.Cluster) bool {
 	if !m.Self.IsRegisteredIn(cluster.State) {
-		return !m.Lease.Status().Replaced
+		return !m.Voter.Status().Replaced
 	}
 	if cluster.Now.Sub(m.OpenedAt) > health.MaxReportAge {
 		return false
@@ -105,7 +104,7 @@ func (m *Member) snapshotPeers(cluster health.Cluster) map[string]status.Peer {
 	for name := range view.Nodes {
 		peer := status.Peer{
 			ReportIsCurrent: cluster.IsCurrent(name),
-			SinceRenewal:    m.Lease.SinceLastRenewal(name),
+			SinceRenewal:    m.Voter.Renewals.SinceLastRenewal(name),
 			RoundTrip:       m.Lease.RoundTrip(name).Round(100 * time.Microsecond),
 			IsInGossip:      gossip[name].State == mesh.Alive,
 			Version:         gossip[name].Meta.Version,
@@ -149,7 +148,7 @@ func (m *Member) noQuorumReason(view *state.State) string {
 			"and TCP and UDP port %d (gossip_port)", m.options.ClusterPort, m.options.GossipPort)
 	}
 	voters := m.Raft.VoterNames() // Unlike the view, Raft knows the voters before it has a leader.
-	needed := fmt.Sprintf("it needs %d of the voters %s", promise.Quorum(len(voters)), strings.Join(voters, ", "))
+	needed := fmt.Sprintf("it needs %d of the voters %s", state.Voters{Names: voters}.Quorum(), strings.Join(voters, ", "))
 	if !hasLeader && m.Peers.Isolated.Load() {
 		return fmt.Sprintf("%s, and no member responds at its last known address (%s); if the addresses have changed, "+
 			"pass the output of `vipctl token` on another member to `vipctl join -` here", needed, m.Peers)
@@ -166,7 +165,7 @@ func (m *Member) DroppedPackets() map[string]uint64 {
 	if !m.options.Fence {
 		return nil
 	}
-	counters, err := m.Gate.Counters()
+	counters, err := m.Gate.Fence.Counters()
 	if err != nil {
 		return nil
 	}

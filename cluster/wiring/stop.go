@@ -46,7 +46,7 @@ func (m *Member) ReleaseGroups(ctx context.Context, progress api.Progress) error
 	if held := slices.Sorted(maps.Keys(m.ActiveGroups())); len(held) > 0 {
 		progress("handing over " + strings.Join(held, ", "))
 	}
-	m.Lease.ExtendUntil(0)
+	m.RestartHold.ExtendUntil(0)
 	m.Control.HandOver(ctx)
 	// Without a quorum no release is acknowledged, and the leases simply expire.
 	for !m.Control.Addresses.HasReleasedAll() || (m.HasLease() && !m.Lease.Status().Settled) {
@@ -121,7 +121,7 @@ func (m *Member) stopForRestart(ctx context.Context) {
 		m.stop(ctx)
 		return
 	}
-	m.Gate.KeepForRestart()
+	m.RestartHold.Keep(true)
 }
 
 // Leave hands everything over and removes this node from the state and from Raft's configuration. If that cannot be

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 )
 
@@ -37,7 +36,7 @@ func failedProcesses(
 		}
 		// The other voters do not report a node that is leaving or restarting, so the leader decides alone.
 		unreported := node.Leaving || node.ExtendedLease != 0
-		if unreported || votes >= promise.Quorum(len(view.Voters.Names)) {
+		if unreported || votes >= view.Voters.Quorum() {
 			failed = append(failed, process)
 		}
 	}

@@ -10,17 +10,17 @@ import (
 	"vipd/cluster/core/state"
 )
 
-// Lease is the part of [lease.Manager] that this package uses.
-type Lease interface {
-	Status() lease.Status
+// Renewals is the part of [lease.Renewals] that this package uses.
+type Renewals interface {
 	VoterLongerThan(time.Duration) bool
 	SinceLastRenewal(node string) time.Duration
 }
 
 // Nodes judges the nodes by their health reports and by the lease renewals that this voter receives.
 type Nodes struct {
-	Self  state.Identity
-	Lease Lease
+	Self     state.Identity
+	Lease    func() lease.Status
+	Renewals Renewals
 	// MayHaveExtendedLease reports whether the lease of a node's restart-hold may still be running. The core refuses to
 	// declare such a node failed.
 	MayHaveExtendedLease func(node string) bool
@@ -36,7 +36,7 @@ type Nodes struct {
 // the voters then ignore its renewals, and its removal may have to wait until a failed voter has been replaced.
 func (n Nodes) Failed(cluster health.Cluster) []state.Process {
 	var udp health.Connectivity
-	status := n.Lease.Status()
+	status := n.Lease()
 	neverHadLease := status.Expiry == 0
 	entry := n.Self.EntryIn(cluster.State)
 	isLeaving := entry != nil && entry.Leaving
@@ -44,7 +44,7 @@ func (n Nodes) Failed(cluster health.Cluster) []state.Process {
 		udp = cluster.UDPUnreachable()
 	}
 	self := state.Process{Node: n.Self.Node, Incarnation: n.Self.Incarnation}
-	failed := failedProcesses(cluster.State, self, n.Lease.SinceLastRenewal, udp)
+	failed := failedProcesses(cluster.State, self, n.Renewals.SinceLastRenewal, udp)
 	return slices.DeleteFunc(failed, func(p state.Process) bool { return n.MayHaveExtendedLease(p.Node) })
 }
 
@@ -52,11 +52,11 @@ func (n Nodes) Failed(cluster health.Cluster) []state.Process {
 func (n Nodes) Health(cluster health.Cluster) placement.Health {
 	all := cluster.Health()
 	overdue := 2 * cluster.State.Profile.Renew // a single lost renewal is retried sooner
-	if !n.Lease.VoterLongerThan(overdue) {
+	if !n.Renewals.VoterLongerThan(overdue) {
 		return all
 	}
 	for node, fitness := range all {
-		if n.Lease.SinceLastRenewal(node) > overdue {
+		if n.Renewals.SinceLastRenewal(node) > overdue {
 			fitness.Suspect = "it has missed lease renewals"
 			all[node] = fitness
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"vipd/cluster/condition"
-	"vipd/cluster/core/promise"
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 )
@@ -53,17 +53,17 @@ func TestPlannedMoveWaitsForTheNewHoldersClaim(t *testing.T) {
 	s.expectClaim("while serving", 1, false)         // the former holder is now the first successor
 	s.challenge()
 	s.expectStep("once b has claimed it", removeFirst...)
-	s.expectClaim("during the release", promise.None, false)
+	s.expectClaim("during the release", lease.None, false)
 }
 
 func TestStopGivesTheAddressBack(t *testing.T) {
 	s := sceneServing(t, "10.0.0.1/24")
 	s.reconciler.SetStopping(true)
 	s.expectStep("at a stop", removeFirst...)
-	s.expectClaim("at a stop", promise.None, false)
+	s.expectClaim("at a stop", lease.None, false)
 	s.reconciler.SetStopping(false)
 	s.expectStep("when the stop is called off", addFirst[1:]...)
-	s.expectClaim("when the stop is called off", promise.Chosen, false)
+	s.expectClaim("when the stop is called off", lease.Chosen, false)
 }
 
 // A node that serves nothing may still be in line. Its stop is complete only when it has withdrawn that claim.
@@ -87,12 +87,12 @@ func TestHandoverWaitsForTheScripts(t *testing.T) {
 		s.challenge()
 		s.expectStep("before release", removeFirst...)
 		s.expectScript("release")
-		s.expectClaim("during release", promise.Leave, true)
+		s.expectClaim("during release", lease.Leave, true)
 		clustertest.Diff(t, "idle during release", false, s.reconciler.isIdle)
 
 		s.endScript(releaseErr)
 		s.expectStep("after release")
-		s.expectClaim("after release", promise.None, false)
+		s.expectClaim("after release", lease.None, false)
 		clustertest.Diff(t, "idle after release", true, s.reconciler.isIdle)
 		failed := condition.List(s.reconciler.Status().Conditions).Has(condition.ReleaseFailed, "web")
 		clustertest.Diff(t, "failure reported", releaseErr != nil, failed)
@@ -103,7 +103,7 @@ func TestFailedPrepareGivesTheGroupUp(t *testing.T) {
 	s := sceneWithHooks(t)
 	s.endScript(errors.New("no database"))
 	s.expectStep("after the failure")
-	s.expectClaim("after the failure", promise.None, false)
+	s.expectClaim("after the failure", lease.None, false)
 	why := map[string]string{"web": "its prepare script failed: no database"}
 	status := s.reconciler.Status()
 	clustertest.Diff(t, "ineligible", why, status.Ineligible)
@@ -143,11 +143,11 @@ func TestMoveDuringPrepareKillsItAndRunsRelease(t *testing.T) {
 	s := sceneWithHooks(t)
 	s.challenge()
 	s.expectStep("to abort")
-	s.expectClaim("while prepare is being killed", promise.Leave, true)
+	s.expectClaim("while prepare is being killed", lease.Leave, true)
 	s.reconciler.scripts.workers.Wait()
 	s.expectStep("to release")
 	s.expectScript("release")
-	s.expectClaim("during release", promise.Leave, true)
+	s.expectClaim("during release", lease.Leave, true)
 }
 
 func TestPrepareWaitsForTheWholeGroup(t *testing.T) {

@@ -28,8 +28,8 @@ func (r *Reconciler) recordTakeovers(cluster health.Cluster, o observation, p pl
 		waiting:       p.allocation.Waiting,
 		served:        served,
 		preparing:     r.handovers.groupsIn(preparing),
-		downtimeSince: r.opts.Lease.MaxDowntime,
-		quorumLoss:    r.opts.Lease.Status().LastLoss,
+		downtimeSince: r.opts.MaxDowntime,
+		quorumLoss:    r.opts.LastLoss(),
 		heldElsewhere: o.heldElsewhere,
 		whyYielded:    func(group string) state.Reason { return whyYielded(cluster, group) },
 	})

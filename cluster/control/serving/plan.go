@@ -10,7 +10,6 @@ import (
 	"vipd/cluster/control/placement"
 	"vipd/cluster/control/vrrprouter"
 	"vipd/cluster/core/lease"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/uptime"
 )
@@ -110,19 +109,19 @@ type plan struct {
 
 // claim is this node's claim to one address.
 type claim struct {
-	promise.Want
+	lease.Want
 	group string // empty if the claim does not depend on the handover of a group
 }
 
 // wants returns the claims in the form that the lease takes. The addresses of a group for which retained returns true
 // are not given back, whatever the plan says, until the group's handover has finished.
-func (p plan) wants(retained func(group string) bool) []promise.Want {
-	wants := make([]promise.Want, len(p.claims))
+func (p plan) wants(retained func(group string) bool) []lease.Want {
+	wants := make([]lease.Want, len(p.claims))
 	for i, c := range p.claims {
 		if c.group != "" && retained(c.group) {
 			c.Retain = true
-			if c.Rank == promise.None {
-				c.Rank = promise.Leave
+			if c.Rank == lease.None {
+				c.Rank = lease.Leave
 			}
 		}
 		wants[i] = c.Want
@@ -132,14 +131,14 @@ func (p plan) wants(retained func(group string) bool) []promise.Want {
 
 // mergeLinkLocal leaves one want per address. Only a link-local address can be in several groups, one per link. Those
 // groups move together, and while they do, the newest assignment counts.
-func mergeLinkLocal(wants []promise.Want) []promise.Want {
-	if !slices.ContainsFunc(wants, func(w promise.Want) bool { return w.Address.IsLinkLocalUnicast() }) {
+func mergeLinkLocal(wants []lease.Want) []lease.Want {
+	if !slices.ContainsFunc(wants, func(w lease.Want) bool { return w.Address.IsLinkLocalUnicast() }) {
 		return wants
 	}
-	slices.SortStableFunc(wants, func(a, b promise.Want) int {
+	slices.SortStableFunc(wants, func(a, b lease.Want) int {
 		return cmp.Or(a.Address.Compare(b.Address), cmp.Compare(b.Generation, a.Generation))
 	})
-	var merged []promise.Want
+	var merged []lease.Want
 	for _, w := range wants {
 		if last := len(merged) - 1; last >= 0 && merged[last].Address == w.Address {
 			merged[last].Retain = merged[last].Retain || w.Retain
@@ -185,26 +184,26 @@ func (p *planner) claimGroups(o observation, result *plan) {
 		// would not prevent that, because the two nodes may know different assignments.
 		_, hasYielded := p.yielded[name]
 		yields := hasYielded || o.mustYield(g)
-		if part, ok := partialGrantOf(o, g, previous[name]); ok && rank > promise.Chosen {
+		if part, ok := partialGrantOf(o, g, previous[name]); ok && rank > lease.Chosen {
 			// Voters grant single addresses, so a successor receives those for which the holder's claims were late.
 			// Nothing else would reunite the group, so the successor withdraws its claims for one step.
 			result.provisional = true
 			if o.now.Sub(part.since) > partialGrantTimeout {
-				rank = promise.None
+				rank = lease.None
 			} else {
 				p.partial[name] = part
 			}
 		}
 		if slices.ContainsFunc(g.Addresses, o.isChallenged) {
-			rank = promise.None
+			rank = lease.None
 		}
-		if o.fallback == nil && rank == promise.None {
+		if o.fallback == nil && rank == lease.None {
 			result.leaving[name] = true
 		}
-		comesAfterOthers := rank > promise.Chosen || (rank == promise.Chosen && yields)
+		comesAfterOthers := rank > lease.Chosen || (rank == lease.Chosen && yields)
 
 		for _, address := range g.Addresses {
-			want := promise.Want{
+			want := lease.Want{
 				Address: address.Prefix.Addr(), Generation: o.view.Assignments[name].Generation, Rank: rank,
 				Yield: yields,
 			}
@@ -212,12 +211,12 @@ func (p *planner) claimGroups(o observation, result *plan) {
 				// No client can reach the address here. Generation 0 lets another link's claim to the same
 				// link-local address take precedence. A script must end first, because it relies on the grant.
 				result.claims = append(result.claims, claim{
-					Want: promise.Want{Address: want.Address, Rank: promise.None},
+					Want: lease.Want{Address: want.Address, Rank: lease.None},
 				})
 				continue
 			}
 			if comesAfterOthers && p.holderMayNotHaveClaimed(o, name, address) {
-				want.Rank = promise.Leave
+				want.Rank = lease.Leave
 				result.provisional = result.provisional || !o.leaseAcquiredAt.After(o.now)
 			}
 			result.claims = append(result.claims, claim{Want: want, group: name})
@@ -252,12 +251,12 @@ func (p *planner) holderMayNotHaveClaimed(o observation, group string, address s
 }
 
 // rankFor returns the node's rank in the line of succession for a group. A successor that could not hold the group
-// withdraws at once, without waiting for the leader. A holder that is no longer assigned the group gets promise.Leave:
+// withdraws at once, without waiting for the leader. A holder that is no longer assigned the group gets lease.Leave:
 // it keeps what it has until the next holder claims it. So does an assigned holder that has become ineligible. One that
-// only refuses the group keeps its rank, because [promise.Want.Yield] puts it last.
+// only refuses the group keeps its rank, because [lease.Want.Yield] puts it last.
 func rankFor(o observation, g *state.Group) int {
 	if !o.mayHoldGroups() || o.suspended[g.Name] {
-		return promise.None
+		return lease.None
 	}
 	a := o.view.Assignments[g.Name]
 	place := a.Place(o.node)
@@ -266,13 +265,13 @@ func rankFor(o observation, g *state.Group) int {
 	mustLeave := o.mustYield(g) && o.fitness.Ineligible[g.Name] != ""
 	switch {
 	case place == 0 && linksWork && !mustLeave:
-		return promise.Chosen
+		return lease.Chosen
 	case place > 0 && linksWork && !paused && o.isFitFor(g):
 		return place
 	case a.Holder != "" || a.IsNew() || paused || place >= 0:
-		return promise.Leave
+		return lease.Leave
 	}
-	return promise.None // the leader has decided that no node should hold the group
+	return lease.None // the leader has decided that no node should hold the group
 }
 
 // partialGrantOf reports whether some but not all of a group's addresses are granted. The result is previous if their
@@ -297,9 +296,9 @@ func (p *planner) claimRemovedAddresses(o observation, result *plan) {
 	}
 	knownToAll := o.guardedByAll(o.view.SpecIndex)
 	for address := range p.ages.removed {
-		want := promise.Want{Address: address.Prefix.Addr(), Rank: promise.Leave}
+		want := lease.Want{Address: address.Prefix.Addr(), Rank: lease.Leave}
 		if _, granted := o.granted[want.Address]; !granted || knownToAll || !o.mayHoldGroups() {
-			want.Rank = promise.None
+			want.Rank = lease.None
 			delete(p.ages.removed, address)
 		}
 		if o.view.GroupOf(want.Address) == nil { // otherwise only its interface or options have changed

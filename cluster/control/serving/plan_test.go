@@ -7,14 +7,13 @@ import (
 
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/lease"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/uptime"
 )
 
 func TestRankFor(t *testing.T) {
-	const chosen, leave, none = promise.Chosen, promise.Leave, promise.None
+	const chosen, leave, none = lease.Chosen, lease.Leave, lease.None
 	why := map[string]string{"web": "a reason"}
 	fitness := func(f placement.NodeHealth) func(*observation) { return func(o *observation) { o.fitness = f } }
 	for _, tt := range []struct {
@@ -65,15 +64,15 @@ func TestHolderThatHasYieldedIsLastInLine(t *testing.T) {
 		clustertest.Diff(t, "yields "+when, yields, got.Yield)
 		o.now = o.now.Add(time.Minute)
 	}
-	expect("before it holds the group", promise.Chosen, false)
+	expect("before it holds the group", lease.Chosen, false)
 	o.granted = map[netip.Addr]lease.Grant{g.IPs()[0]: {}}
-	expect("while it holds the group", promise.Chosen, true)
+	expect("while it holds the group", lease.Chosen, true)
 	o.granted = nil
-	expect("after it has yielded", promise.Chosen, true)
+	expect("after it has yielded", lease.Chosen, true)
 	o.leaseAcquiredAt = o.now
-	expect("after an outage, while its successors hold back", promise.Leave, true)
+	expect("after an outage, while its successors hold back", lease.Leave, true)
 	o.view.Assignments["web"].Generation++
-	expect("in a new assignment", promise.Chosen, false)
+	expect("in a new assignment", lease.Chosen, false)
 }
 
 // The grants of a large group arrive in several datagrams. A node that holds the group only as a last resort must go on
@@ -84,7 +83,7 @@ func TestRefusingHolderClaimsTheWholeGroup(t *testing.T) {
 	o.granted = map[netip.Addr]lease.Grant{g.IPs()[0]: {}}
 	var p planner
 	second := p.plan(o).claims[1]
-	clustertest.Diff(t, "rank for the second address", promise.Chosen, second.Rank)
+	clustertest.Diff(t, "rank for the second address", lease.Chosen, second.Rank)
 	clustertest.Diff(t, "yields the second address", false, second.Yield)
 }
 
@@ -129,7 +128,7 @@ func TestKeepsAddressesOnWorkingLinks(t *testing.T) {
 	s.move("web", "a")
 	s.step()
 	s.deadLinks = map[string]bool{"eth1": true}
-	s.expectRanks("with a dead link", false, map[string]int{"10.0.0.1": promise.Leave, "10.0.1.1": promise.None})
+	s.expectRanks("with a dead link", false, map[string]int{"10.0.0.1": lease.Leave, "10.0.1.1": lease.None})
 }
 
 // A router is fe80::1 on each of its links, and remains so on the others while one is dead.
@@ -144,7 +143,7 @@ func TestKeepsLinkLocalAddressWhileALinkWorks(t *testing.T) {
 	s.commit(clustertest.Give(s.raft.View(), "a", "lan", "dmz"))
 	for _, dead := range []string{"eth0", "eth1"} {
 		s.deadLinks = map[string]bool{dead: true}
-		s.expectRanks("while "+dead+" is dead", false, map[string]int{"fe80::1": promise.Chosen})
+		s.expectRanks("while "+dead+" is dead", false, map[string]int{"fe80::1": lease.Chosen})
 		clustertest.Diff(t, "claims", 1, len(s.wants))
 	}
 }
@@ -154,19 +153,19 @@ func TestKeepsLinkLocalAddressWhileALinkWorks(t *testing.T) {
 func TestSuccessorWaitsForTheOthersToLearn(t *testing.T) {
 	s := sceneOfSuccessor(t, "10.0.0.1/24")
 	rank := func(rank int) map[string]int { return map[string]int{"10.0.0.1": rank} }
-	lease := s.raft.View().Profile.Lease
-	s.expectRanks("for a new address", true, rank(promise.Leave))
-	s.clock.advance(lease)
+	length := s.raft.View().Profile.Lease
+	s.expectRanks("for a new address", true, rank(lease.Leave))
+	s.clock.advance(length)
 	s.expectRanks("a lease later", false, rank(1))
 
 	s.grant("10.0.0.1")
 	s.peerLags = true
 	s.specify()
-	s.expectRanks("after the group was deleted", false, rank(promise.Leave))
-	s.clock.advance(100 * lease)
-	s.expectRanks("much later", false, rank(promise.Leave))
+	s.expectRanks("after the group was deleted", false, rank(lease.Leave))
+	s.clock.advance(100 * length)
+	s.expectRanks("much later", false, rank(lease.Leave))
 	s.peerLags = false
-	s.expectRanks("when all members know", false, rank(promise.None))
+	s.expectRanks("when all members know", false, rank(lease.None))
 	s.expectRanks("afterwards", false, map[string]int{})
 
 	s = sceneOfSuccessor(t, "10.0.0.1/24")
@@ -178,10 +177,10 @@ func TestSuccessorWaitsForTheOthersToLearn(t *testing.T) {
 func TestAddressWaitsForTheHolderOfItsNewGroup(t *testing.T) {
 	s := sceneServing(t, "10.0.0.1/24")
 	s.specify(clustertest.Group("shop", "10.0.0.1/24"))
-	s.expectRanks("before the placement", false, map[string]int{"10.0.0.1": promise.Leave})
+	s.expectRanks("before the placement", false, map[string]int{"10.0.0.1": lease.Leave})
 	clustertest.Diff(t, "on the host", "", prefixes(s.host.have))
 	s.assign("shop", "a")
-	s.expectRanks("after the placement", false, map[string]int{"10.0.0.1": promise.Chosen})
+	s.expectRanks("after the placement", false, map[string]int{"10.0.0.1": lease.Chosen})
 	clustertest.Diff(t, "on the host", "10.0.0.1/24", prefixes(s.host.have))
 }
 
@@ -198,7 +197,7 @@ func TestSuccessorGivesBackAPartialGrant(t *testing.T) {
 	expect("with a part", 0, 1, true)
 	s.grant("10.0.0.2")
 	expect("while the part grows", 2*partialGrantTimeout, 1, true)
-	expect("when it has stopped growing", 2*partialGrantTimeout, promise.None, true)
+	expect("when it has stopped growing", 2*partialGrantTimeout, lease.None, true)
 	expect("right afterwards", 0, 1, true)
 	s.grant("10.0.0.3")
 	expect("with the whole group", 0, 1, false)

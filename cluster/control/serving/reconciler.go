@@ -16,8 +16,8 @@ import (
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/vrrprouter"
 	"vipd/cluster/core/lease"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/explain"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/cluster/uptime"
@@ -40,19 +40,22 @@ const (
 	maxBatchTime = 500 * time.Millisecond
 )
 
-// Lease is the part of [lease.Manager] that this package uses.
+// Lease is the part of [lease.Lease] that this package uses.
 type Lease interface {
-	Claim([]promise.Want)
+	Claim([]lease.Want)
 	Challenged() map[netip.Addr]bool
-	MaxDowntime(node string) time.Duration
 	Status() lease.Status
+}
+
+// RestartHold says whether addresses stay during a restart; see [lease.RestartHold].
+type RestartHold interface {
+	Kept() bool
 	AdoptionPending() bool
 }
 
 // Gate is the part of [lease.Gate] that this package reads.
 type Gate interface {
 	Granted() map[netip.Addr]lease.Grant
-	Kept() bool
 }
 
 // Server puts addresses on the host, like [lease.Server].
@@ -81,21 +84,26 @@ type Fallback interface {
 
 // Options configure a [Reconciler].
 type Options struct {
-	Self     state.Identity
-	Clock    platform.Clock
-	Log      *slog.Logger
-	Health   *health.Store
-	Lease    Lease
-	Gate     Gate
-	Server   Server
-	Host     Host
-	Fallback Fallback
-	Routers  *vrrprouter.Manager
-	Scripts  Scripts
+	Self        state.Identity
+	Clock       platform.Clock
+	Log         *slog.Logger
+	Health      *health.Store
+	Lease       Lease
+	RestartHold RestartHold
+	Gate        Gate
+	Server      Server
+	Host        Host
+	Fallback    Fallback
+	Routers     *vrrprouter.Manager
+	Scripts     Scripts
 	// Inherited are the addresses that the previous process guarded, sorted.
 	Inherited []netip.Addr
 	// GuardedByAll reports whether all other live members know the specification with this index.
 	GuardedByAll func(view *state.State, specIndex uint64) bool
+	// MaxDowntime is like [lease.Renewals.MaxDowntime].
+	MaxDowntime func(node string) time.Duration
+	// LastLoss returns this node's current or most recent loss of quorum.
+	LastLoss func() explain.QuorumLoss
 	// LinkHealth returns the state of an interface and of the ports below it.
 	LinkHealth func(name string) bond.Health
 	// RunChecks is [check.Monitor.Once].
@@ -200,7 +208,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 
 		select {
 		case <-ctx.Done():
-			if !r.opts.Gate.Kept() {
+			if !r.opts.RestartHold.Kept() {
 				r.Clear()
 			}
 			return nil
@@ -281,7 +289,7 @@ func (r *Reconciler) Unrecorded(view *state.State) *state.Command {
 
 // step observes, plans and executes once. settled reports that no further step is needed until something changes.
 func (r *Reconciler) step() (settled bool) {
-	adoptionPending := r.opts.Lease.AdoptionPending() // This comes first, so that the state is at least as new.
+	adoptionPending := r.opts.RestartHold.AdoptionPending() // This comes first, so that the state is at least as new.
 	cluster := r.opts.Health.Cluster()
 	view := cluster.State
 	withheld, isFenced := r.opts.Server.Withheld()

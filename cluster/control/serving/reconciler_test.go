@@ -148,7 +148,7 @@ func TestRunRemovesTheAddressesUnlessKeptForRestart(t *testing.T) {
 	for _, kept := range []bool{false, true} {
 		s := sceneServing(t, "10.0.0.1/24")
 		if kept {
-			s.gate.KeepForRestart()
+			s.leaseHost.RestartHold.Keep(true)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -170,7 +170,7 @@ func TestAdoptedAddresses(t *testing.T) {
 	s.fence.guarded[firstIP] = true
 	until := s.clock.now.Add(time.Hour)
 	s.gate.Adopt(vip.IPs(left), until)
-	s.leaseHost.Adopted = &lease.Adopted{
+	s.leaseHost.RestartHold.Adopted = &lease.Adopted{
 		OnHost: left, RestartHold: storage.RestartHold{Index: s.raft.View().Index + 1, Until: int64(until)},
 	}
 	s.start()

@@ -15,6 +15,7 @@ import (
 	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/explain"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
 	"vipd/cluster/loop"
@@ -49,7 +50,7 @@ type scene struct {
 
 	// Outputs.
 	actions       []string
-	wants         []promise.Want
+	wants         []lease.Want
 	takeovers     []Takeover
 	linkLookups   int
 	statusChanged chan struct{}
@@ -67,7 +68,9 @@ func newScene(t testing.TB) *scene {
 	s.host = &fakeHost{scene: s}
 	s.raft = clustertest.ReplicaOf(clustertest.ClusterOf(t, "a", "b"))
 	s.fatal = loop.NewFatal()
-	s.gate = lease.NewGate(s.clock, s.fence, platform.NoAlarms(), clustertest.Quiet())
+	s.gate = lease.NewGate(lease.FenceOptions{
+		Kernel: s.fence, Alarm: platform.NoAlarms().Addresses, Clock: s.clock, Log: clustertest.Quiet(), Observer: lease.NoObserver{},
+	})
 	s.leaseHost = &lease.Host{Addresses: s.host, Gate: s.gate}
 	s.start()
 	t.Cleanup(func() { s.reconciler.scripts.shutdown() })
@@ -101,7 +104,10 @@ func (s *scene) start() {
 		Log:          clustertest.Quiet(),
 		Health:       reports,
 		Lease:        fakeLease{s},
+		RestartHold:  fakeLease{s},
 		Gate:         s.gate,
+		MaxDowntime:  func(string) time.Duration { return peerDowntime },
+		LastLoss:     func() explain.QuorumLoss { return explain.QuorumLoss{} },
 		Server:       s.server,
 		Host:         s.host,
 		Fallback:     fakeLease{s},
@@ -217,16 +223,16 @@ const peerDowntime = 300 * time.Millisecond
 // fakeLease implements Lease and Fallback with the values of a scene.
 type fakeLease struct{ *scene }
 
-func (l fakeLease) Claim(wants []promise.Want)        { l.wants = wants }
+func (l fakeLease) Claim(wants []lease.Want)          { l.wants = wants }
 func (l fakeLease) Challenged() map[netip.Addr]bool   { return l.challenged }
 func (fakeLease) ConfirmRemoved([]netip.Addr)         {}
-func (fakeLease) MaxDowntime(string) time.Duration    { return peerDowntime }
+func (l fakeLease) Kept() bool                        { return l.leaseHost.RestartHold.Kept() }
 func (l fakeLease) Status() lease.Status              { return lease.Status{AwaitsGrants: l.awaitsGrants.Load()} }
 func (fakeLease) Step() time.Duration                 { return time.Hour }
 func (l fakeLease) Priorities() vrrprouter.Priorities { return l.fallback }
 
 func (l fakeLease) AdoptionPending() bool {
-	return l.leaseHost.Adopted.Pending(l.raft.View(), l.clock.now)
+	return l.leaseHost.RestartHold.AdoptionPending(l.raft.View(), l.clock.now)
 }
 
 func (l fakeLease) MarkUsed(ips []netip.Addr) {

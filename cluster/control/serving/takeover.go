@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
+	"vipd/cluster/explain"
 	"vipd/cluster/uptime"
 )
 
@@ -29,7 +29,7 @@ type Takeover struct {
 	// Gap is an upper bound for the downtime before the takeover. It is 0 if there was none, or if it is unknown.
 	Gap time.Duration
 	// After is the loss of quorum that preceded the takeover, or zero.
-	After lease.QuorumLoss
+	After explain.QuorumLoss
 	// Continues is set if the node has merely been assigned or granted the group again, and no other has served it.
 	Continues bool
 	// From and Why describe a move that the log lacks, because the group has left this node again before a commit. They are zero
@@ -50,7 +50,7 @@ type takeoverInput struct {
 	// downtimeSince returns an upper bound for the time since a failed node last served its groups.
 	downtimeSince func(node string) time.Duration
 	// quorumLoss is this node's last loss of quorum.
-	quorumLoss lease.QuorumLoss
+	quorumLoss explain.QuorumLoss
 	// heldElsewhere reports whether another node has held a group after an instant.
 	heldElsewhere func(group string, after uptime.Instant) bool
 	// whyYielded returns why the assigned holder of a group reports that it is ineligible, or a zero Reason.
@@ -59,13 +59,13 @@ type takeoverInput struct {
 
 // outageOf returns the loss of quorum that has just ended, if no node has held the group since. In that case no other
 // node had a quorum either, or it would have taken the group.
-func (in takeoverInput) outageOf(group string) lease.QuorumLoss {
+func (in takeoverInput) outageOf(group string) explain.QuorumLoss {
 	recent := in.quorumLoss.EndedWithin(in.now, 2*in.view.Profile.Lease+recoveryTime)
 	// Two leases after the loss began, any node that still held the group had a quorum.
 	if recent && !in.heldElsewhere(group, min(in.quorumLoss.Until, in.quorumLoss.Since.Add(2*in.view.Profile.Lease))) {
 		return in.quorumLoss
 	}
-	return lease.QuorumLoss{}
+	return explain.QuorumLoss{}
 }
 
 // takeoverTracker follows the groups that this node has in full. A successor takes a group over before the Raft log
@@ -249,7 +249,7 @@ func (t *tenure) update(in takeoverInput, served bool) (Takeover, bool) {
 	t.recorded = a.Generation
 	t.Continues = true
 	t.Gap = 0
-	t.After = lease.QuorumLoss{}
+	t.After = explain.QuorumLoss{}
 	return takeover, true
 }
 

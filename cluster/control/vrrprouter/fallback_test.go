@@ -42,18 +42,18 @@ func TestFallbackPermitsOnlyItsOwnGroups(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newScene(t, clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(web, db)))
 			s.receive("a", healthy)
-			gate := lease.NewGate(s, lease.NoFence(), platform.NoAlarms(), s.opts.Log)
+			gate := s.newGate()
 			f := s.fallbackWith(gate)
 			ips := []netip.Addr{web.IPs()[0], db.IPs()[0]}
 			gate.SetDeadline(s.now.Add(time.Millisecond))
 			gate.Grant([]promise.Acquire{{Address: ips[0]}, {Address: ips[1]}})
-			gate.Pass(ips)
+			gate.Fence.Pass(ips)
 
 			s.expiredFor = -time.Millisecond
 			f.Step()
 			s.now = s.now.Add(2 * time.Millisecond)
 			clustertest.Diff(t, "priorities", Priorities{"web": 100}, f.Priorities())
-			clustertest.Diff(t, "served", []bool{true, false}, []bool{gate.Serves(ips[0]), gate.Serves(ips[1])})
+			clustertest.Diff(t, "served", []bool{true, false}, []bool{gate.Fence.Serves(ips[0]), gate.Fence.Serves(ips[1])})
 			end(s, f)
 			clustertest.Diff(t, "permitted afterwards", false, gate.Permits(ips[0], true))
 		})
@@ -64,11 +64,11 @@ func TestFallbackPermitsOnlyItsOwnGroups(t *testing.T) {
 func TestFallbackDoesNotSpin(t *testing.T) {
 	s := newScene(t, clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(fallbackGroup())))
 	s.receive("a", healthy)
-	gate := lease.NewGate(s, lease.NoFence(), platform.NoAlarms(), s.opts.Log)
+	gate := s.newGate()
 	f := s.fallbackWith(gate)
 	s.expiredFor = -time.Millisecond
 	f.Step()
-	gate.Pass(s.opts.Replica.View().Groups["web"].IPs())
+	gate.Fence.Pass(s.opts.Replica.View().Groups["web"].IPs())
 	gate.Shut()
 	s.now = s.now.Add(state.LAN.Renew)
 	changed := loop.Subscribe(&gate.Changed)
@@ -77,6 +77,12 @@ func TestFallbackDoesNotSpin(t *testing.T) {
 	clustertest.Diff(t, "woken to reopen the fence", true, loop.Woken(changed))
 	f.Step()
 	clustertest.Diff(t, "woken again", false, loop.Woken(changed))
+}
+
+func (s *scene) newGate() *lease.Gate {
+	return lease.NewGate(lease.FenceOptions{
+		Kernel: lease.NoFence(), Alarm: platform.NoAlarms().Addresses, Clock: s, Log: s.opts.Log, Observer: lease.NoObserver{},
+	})
 }
 
 func (s *scene) fallbackWith(gate *lease.Gate) *Fallback {

@@ -10,9 +10,9 @@ import (
 	"vipd/cluster/platform"
 )
 
-// OpenAnnouncer returns an announcer that sends a frame only while the gate passes its address. The caller closes it.
+// OpenAnnouncer returns an announcer that sends a frame only while the fence passes its address. The caller closes it.
 func OpenAnnouncer(
-	kernel platform.Kernel, gate *Gate, replica consensus.Replica, registry prometheus.Registerer,
+	kernel platform.Kernel, fence *Fence, replica consensus.Replica, registry prometheus.Registerer,
 ) platform.Announcer {
 	frames := promauto.With(registry).NewCounterVec(prometheus.CounterOpts{
 		Name: "vipd_announcements_total",
@@ -21,7 +21,7 @@ func OpenAnnouncer(
 
 	// Announcements bypass the packet filter, so the announcer calls permit immediately before each frame.
 	permit := func(ip netip.Addr) bool {
-		if !gate.Serves(ip) {
+		if !fence.Serves(ip) {
 			return false
 		}
 		protocol := "ndp"

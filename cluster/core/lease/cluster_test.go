@@ -59,6 +59,8 @@ func (r *testReplica) NewestConfig() uint64 {
 // testNode is a host that runs one Manager after another.
 type testNode struct {
 	*Manager
+	*Lease
+	hold    *RestartHold
 	cluster *testCluster
 	self    state.Identity
 	gate    *Gate
@@ -109,10 +111,10 @@ func (c *testCluster) commit(commands ...state.Command) {
 	c.replica.Set(clustertest.Grow(c.t, c.replica.View(), commands...))
 	for _, n := range c.nodes {
 		if !n.stopped {
-			n.step(n.applyView)
+			n.catchUp()
 		}
-		if !n.disk.hangs { // A write in the background ends with a step.
-			n.writers.Wait()
+		if !n.disk.hangs {
+			n.awaitDisk()
 		}
 	}
 }
@@ -181,7 +183,8 @@ func (n *testNode) Send(to string, message wire.Message) {
 func (n *testNode) launch(adopted *Adopted) {
 	n.disk.opened++
 	n.stopped = false
-	n.gate = NewGate(n.clock, n.fence, platform.NoAlarms(), clustertest.Quiet())
+	n.gate = newGate(n.clock, n.fence, platform.NoAlarms().Addresses)
+	n.hold = &RestartHold{Adopted: adopted}
 	n.Manager = NewManager(Options{
 		Self:         n.self,
 		Clock:        n.clock,
@@ -192,15 +195,21 @@ func (n *testNode) launch(adopted *Adopted) {
 		Disk:         &n.disk,
 		RuntimeStore: &n.store,
 		BootID:       "boot",
-		Adopted:      adopted,
+		RestartHold:  n.hold,
+		ScriptAlarm:  platform.NoAlarms().Scripts,
+		Observer:     NoObserver{},
 		Fatal:        loop.NewFatal(),
 	})
+	n.Lease = n.Manager.Lease
 	if adopted != nil {
 		n.gate.Adopt(n.fence.Passing(), n.fence.deadline)
 	}
 	n.start(fakeTimer{})
-	n.writers.Wait()
+	n.awaitDisk()
 }
+
+// awaitDisk waits for the writes in the background, each of which ends with a step.
+func (n *testNode) awaitDisk() { n.Voter.disk.writers.Wait() }
 
 // restart starts a new process, which first removes what the previous one left.
 func (n *testNode) restart() {
@@ -216,7 +225,7 @@ func (n *testNode) reboot() {
 
 // restartAndAdopt starts a new process that continues the previous one's lease, as under a restart-hold.
 func (n *testNode) restartAndAdopt() {
-	adopted := &Adopted{Client: n.ClientState()}
+	adopted := &Adopted{Client: n.State()}
 	for _, ip := range n.fence.Passing() {
 		adopted.OnHost = append(adopted.OnHost, vip.Address{Prefix: netip.PrefixFrom(ip, 24)})
 	}
@@ -226,10 +235,10 @@ func (n *testNode) restartAndAdopt() {
 // extendLease begins a restart-hold.
 func (n *testNode) extendLease(d time.Duration) {
 	n.cluster.commit(state.Command{ExtendLease: &state.ExtendLease{Node: n.self.Node, Lease: d}})
-	n.ExtendUntil(n.clock.in(d))
+	n.hold.ExtendUntil(n.clock.in(d))
 	// Each voter stores the longer lease in the background, and then takes a step.
 	for _, voter := range n.cluster.nodes {
-		voter.writers.Wait()
+		voter.awaitDisk()
 	}
 }
 
@@ -250,28 +259,28 @@ func (n *testNode) receive(arriving []datagram) {
 	}
 	if len(messages) > 0 {
 		n.Receive(messages...)
-		n.writers.Wait()
+		n.awaitDisk()
 	}
 }
 
 // work does what the goroutines of Manager.Run and package serving would do.
 func (n *testNode) work() {
-	if !n.clock.now.Before(n.timerAt) {
+	if !n.clock.now.Before(n.timer.due) {
 		n.ticks++
 		n.tick()
-		n.writers.Wait()
+		n.awaitDisk()
 	}
 	if !n.blockStuck && loop.Woken(n.revoked) {
 		n.blockRevoked()
-		n.writers.Wait()
+		n.awaitDisk()
 	}
 	if n.holderStuck {
 		return
 	}
 	n.Claim(n.wants)
-	n.writers.Wait()
+	n.awaitDisk()
 	granted := slices.Collect(maps.Keys(n.gate.Granted()))
-	if added, _ := n.gate.Pass(granted); len(added) > 0 {
+	if added, _ := n.gate.Fence.Pass(granted); len(added) > 0 {
 		n.MarkUsed(added)
 	}
 	n.ConfirmRemoved(granted)
@@ -279,8 +288,8 @@ func (n *testNode) work() {
 
 // grantee returns the node to which this node's voter grants an address, or "".
 func (n *testNode) grantee(number string) string {
-	if n.voter == nil {
+	if n.Voter.machine.Voter() == nil {
 		return ""
 	}
-	return n.nodeOf[n.voter.Owner(ip(number))]
+	return n.Voter.nodeOf[n.Voter.machine.Voter().Owner(ip(number))]
 }

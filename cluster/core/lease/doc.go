@@ -7,15 +7,17 @@
 //
 // # The parts
 //
-//   - The [Manager] runs on every node. As a client it renews the node's own lease with all voters. On a voter it also
-//     grants leases to the other nodes.
-//   - The [Gate] turns the Manager's decisions into state of the kernel's packet filter, the fence. The fence passes
-//     only granted addresses and closes by itself at a deadline, even if the daemon hangs or is killed.
-//   - The [Host] opens the fence when the daemon starts, and hands it to the next process under a restart-hold.
+//   - The [Manager] runs on every node, and gives time, datagrams and the Raft log to the next two.
+//   - The [Lease] is the node's own. It renews with all voters, and releases an address only when the host cannot serve it.
+//   - The [Voter] grants leases to all nodes, and saves its grants for the next process.
+//   - The [Gate] says which addresses the host may serve, and until when.
+//   - The [Fence] turns that into state of the kernel's packet filter, which closes by itself at a deadline, even if the daemon
+//     hangs or is killed.
 //   - The [Server] makes the fence guard every virtual IP, and adds granted addresses to the host.
+//   - The [Host] opens the fence when the daemon starts, and hands it to the next process under a [RestartHold].
 //   - [Hooks] runs scripts under the lease, and [Fallback] serves without one where the specification permits that.
 //
-// The caller, package serving, says which addresses the node wants ([Manager.Claim]), learns which ones were granted
+// The caller, package serving, says which addresses the node wants ([Lease.Claim]), learns which ones were granted
 // ([Gate.Granted]), and asks for them to be served ([Server.Serve]). Safety does not depend on what it says.
 //
 // # A failover
@@ -30,7 +32,7 @@
 //	 875 ms  At the latest, A's kernel closes the fence. It is armed early because kernel timers may run slow.
 //	1020 ms  The timers of B and C fire (Manager.tick). Each voter ends A's session, grants X to the first claimant in
 //	         line, which is B, and sends B a response that says so.
-//	1021 ms  B has grants from a quorum. Its client acquires X (Manager.stepClient), and the Gate wakes package serving.
+//	1021 ms  B has grants from a quorum. Its client acquires X (Lease.perform), and the Gate wakes package serving.
 //	         At its request, the Server passes X through the fence, adds it to the interface and announces it.
 //
 // Only afterwards does B record the takeover in the Raft log. Nothing waits for that.
@@ -38,7 +40,7 @@
 // # A planned move
 //
 // The leader assigns X to B in the log, and B claims X with a newer generation. The voters tell A about the
-// challenger. When a quorum has done so, A's client revokes X, the Gate blocks it in the fence, and only then does A
+// challenger. When a quorum has done so, A's client revokes X, the Fence blocks it, and only then does A
 // release it to the voters, which grant it to B. This takes two round trips instead of a lease.
 //
 // README.md covers restarts, restart-hold, and what happens when the kernel or the disk is slow.

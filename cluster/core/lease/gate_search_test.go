@@ -9,7 +9,7 @@ import (
 	"vipd/cluster/uptime"
 )
 
-// gateModel drives a Gate as the Manager does, and keeps track of what the voters have really granted.
+// gateModel drives a Gate as the Lease does, and keeps track of what the voters have really granted.
 type gateModel struct {
 	*testGate
 	grantedUntil map[netip.Addr]uptime.Instant // for held addresses, and for revoked ones until they are released

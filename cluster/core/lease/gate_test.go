@@ -17,6 +17,8 @@ import (
 // testGate is a Gate with a fake kernel.
 type testGate struct {
 	*Gate
+	*Fence
+	scripts                   *scriptHolds
 	t                         testing.TB
 	clock                     *fakeClock
 	kernel                    *fakeFence
@@ -27,8 +29,15 @@ func newTestGate(t testing.TB) *testGate {
 	clock := newFakeClock()
 	kernel := newFakeFence(t, clock)
 	g := &testGate{t: t, clock: clock, kernel: kernel, scriptAlarm: &fakeAlarm{}, addressAlarm: &fakeAlarm{}}
-	g.Gate = NewGate(clock, kernel, platform.Alarms{Scripts: g.scriptAlarm, Addresses: g.addressAlarm}, clustertest.Quiet())
+	g.start(kernel)
 	return g
+}
+
+// start creates the Gate, as a new process does.
+func (g *testGate) start(kernel platform.Fence) {
+	g.Gate = newGate(g.clock, kernel, g.addressAlarm)
+	g.Fence = g.Gate.Fence
+	g.scripts = newScriptHolds(g.Gate, g.scriptAlarm, clustertest.Quiet())
 }
 
 // newOpenGate returns a Gate that passes the given addresses.
@@ -41,6 +50,7 @@ func newOpenGate(t testing.TB, numbers string) *testGate {
 
 // grant grants addresses for one lease.
 func (g *testGate) grant(numbers string) {
+	g.scripts.setDeadline(g.clock.in(lease))
 	g.SetDeadline(g.clock.in(lease))
 	var acquired []promise.Acquire
 	for _, ip := range ips(numbers) {
@@ -165,9 +175,9 @@ func TestFailedExtension(t *testing.T) {
 			g := newOpenGate(t, "1")
 			g.kernel.err = tt.err
 			g.SetDeadline(g.clock.in(tt.deadline))
-			clustertest.Diff(t, "open", tt.open, g.IsOpen())
-			clustertest.Diff(t, "broken", tt.broken, g.Broken())
-			clustertest.Diff(t, "removed", tt.removed, g.RemovedWithin(time.Hour))
+			clustertest.Diff(t, "open", tt.open, g.Status().IsOpen)
+			clustertest.Diff(t, "broken", tt.broken, g.Status().IsBroken)
+			clustertest.Diff(t, "removed", tt.removed, g.Status().RemovedAt != 0)
 		})
 	}
 }
@@ -260,7 +270,7 @@ func TestFenceRemovedDuringRestore(t *testing.T) {
 				g.kernel.err = fence.ErrGone
 			}
 		})
-		clustertest.Diff(t, "broken", true, g.Broken())
+		clustertest.Diff(t, "broken", true, g.Status().IsBroken)
 		g.duringRestore(func(int) { clustertest.Diff(t, "passing", "1", g.kernel.passes()) })
 		g.pass("1", "", "1")
 	}
@@ -280,25 +290,17 @@ func TestAlarmsFollowTheLease(t *testing.T) {
 func TestScriptsEndWithTheirGrants(t *testing.T) {
 	g := newTestGate(t)
 	g.grant("1")
-	g.pin(ips("1"))
+	clustertest.Diff(t, "a script begins without all grants", false, g.scripts.begin(ips("1 2")))
+	clustertest.Diff(t, "a script begins with them", true, g.scripts.begin(ips("1")))
 	g.Revoke(ips("1"))
-	g.SetDeadline(0)
+	g.scripts.revoke(ips("1"))
+	g.scripts.setDeadline(g.clock.in(3 * lease))
 
-	g.shortenPins(func(netip.Addr) uptime.Instant { return g.clock.in(2 * lease) })
+	g.scripts.shorten(func(netip.Addr) uptime.Instant { return g.clock.in(2 * lease) })
 	clustertest.Diff(t, "alarm while the grant lasts", g.clock.in(lease), g.scriptAlarm.by)
 
-	g.shortenPins(func(netip.Addr) uptime.Instant { return 0 })
+	g.scripts.shorten(func(netip.Addr) uptime.Instant { return 0 })
 	clustertest.Diff(t, "the alarm is still ahead after the grant was lost", false, g.scriptAlarm.by.After(g.clock.Now()))
-}
-
-func TestShutDoesNotProlongScripts(t *testing.T) {
-	g := newTestGate(t)
-	g.grant("1 2")
-	g.pin(ips("1 2"))
-	g.Revoke(ips("1"))
-	g.SetDeadline(g.clock.in(lease / 2))
-	g.Shut()
-	clustertest.Diff(t, "alarm for scripts", g.clock.in(lease/2), g.scriptAlarm.by)
 }
 
 func TestVerify(t *testing.T) {
@@ -306,8 +308,8 @@ func TestVerify(t *testing.T) {
 		g := newTestGate(t)
 		g.kernel.err = err
 		g.Verify()
-		if g.Broken() != wantBroken {
-			t.Errorf("after %v: broken = %t, want %t", err, g.Broken(), wantBroken)
+		if g.Status().IsBroken != wantBroken {
+			t.Errorf("after %v: broken = %t, want %t", err, g.Status().IsBroken, wantBroken)
 		}
 	}
 }
@@ -336,7 +338,7 @@ func TestOnlyListedAddressesPassWithoutALease(t *testing.T) {
 
 func TestNoFenceNeverDrops(t *testing.T) {
 	g := newTestGate(t)
-	g.Gate = NewGate(g.clock, NoFence(), g.alarms, clustertest.Quiet())
+	g.start(NoFence())
 	g.grant("1")
 	g.pass("1 2", "1", "")
 	g.Revoke(ips("1"))
@@ -347,16 +349,14 @@ func TestNoFenceNeverDrops(t *testing.T) {
 
 func TestFenceIsKeptForARestart(t *testing.T) {
 	g := newOpenGate(t, "1")
-	g.KeepForRestart()
-	clustertest.Check(t, g.Close(false))
+	clustertest.Check(t, g.close(leftAsItIs))
 	clustertest.Diff(t, "passing between the processes", "1", g.kernel.passes())
 
-	g.Gate = NewGate(g.clock, g.kernel, g.alarms, clustertest.Quiet())
+	g.start(g.kernel)
 	g.Adopt(ips("1"), g.clock.in(lease))
 	clustertest.Diff(t, "the next process serves", true, g.Serves(ip("1")))
 	g.pass("1", "", "1")
 
-	g.KeepForRestart()
-	g.CancelKeep()
-	clustertest.Diff(t, "passing after CancelKeep", "", g.kernel.passes())
+	g.Shut()
+	clustertest.Diff(t, "passing after Shut", "", g.kernel.passes())
 }

@@ -3,16 +3,63 @@ package lease
 import (
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"vipd/cluster/core/state"
 	"vipd/cluster/uptime"
 	"vipd/storage"
+	"vipd/vip"
 )
 
 // guardTimeout is how long a node waits for the other members to guard a new address. A member that has not reported
 // by then is assumed to be unreachable.
 const guardTimeout = time.Second
+
+// guard makes the fence drop every address of the specification that does not pass, and saves them for the next start.
+type guard struct {
+	options ServerOptions
+	// specIndex is that of the newest specification whose addresses are guarded, and whose deleted addresses have left the host.
+	// It is the only field that may be read concurrently.
+	specIndex atomic.Uint64
+
+	current   storage.Guard
+	madeFrom  uint64 // the index of the specification that current was computed from
+	isFinal   bool   // current only changes with the specification
+	unguarded unguardedAddresses
+}
+
+// update follows the specification. onHost lists the virtual IPs that are on the host.
+func (g *guard) update(onHost []vip.Address) {
+	o := g.options
+	view := o.Replica.View()
+	if g.isFinal && g.madeFrom == view.SpecIndex {
+		return
+	}
+	next, isFinal := nextGuard(g.current, view, o.Self.EntryIn(view) != nil, vip.IPs(onHost))
+	if !slices.Equal(next.Addresses, g.current.Addresses) || !slices.Equal(next.Shared, g.current.Shared) {
+		if err := o.Host.Gate.Fence.Guard(next.Addresses, next.Shared); err != nil {
+			return // The fence is broken now, and this is repeated when it has been restored.
+		}
+		o.Host.SetGuard(next)
+		g.unguarded.add(g.current, next, view.SpecIndex, o.Clock.Now())
+	}
+	o.Announcer.SetGroups(len(view.Groups))
+	g.current = next
+	g.madeFrom = view.SpecIndex
+	g.isFinal = isFinal
+	if isFinal && g.specIndex.Swap(view.SpecIndex) != view.SpecIndex {
+		o.OnGuarded()
+	}
+}
+
+func (g *guard) has(ip netip.Addr) bool { return containsSorted(g.current.Addresses, ip) }
+
+// withheld returns the new addresses that other members may not guard yet.
+func (g *guard) withheld() map[netip.Addr]bool {
+	guardedByAll := func(specIndex uint64) bool { return g.options.GuardedByAll(g.options.Replica.View(), specIndex) }
+	return g.unguarded.pending(g.options.Clock.Now(), guardedByAll)
+}
 
 // nextGuard returns the addresses that the fence should guard: those of the specification, and those that are still on
 // the host. final reports that the result depends on the specification alone.

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/platform"
 	"vipd/cluster/uptime"
-	"vipd/storage"
 	"vipd/vip/fence"
 )
 
@@ -33,6 +33,10 @@ func numbersOf(list []netip.Addr) string {
 	}
 	slices.Sort(numbers)
 	return strings.Join(numbers, " ")
+}
+
+func newGate(clock platform.Clock, kernel platform.Fence, alarm platform.Alarm) *Gate {
+	return NewGate(FenceOptions{Kernel: kernel, Alarm: alarm, Clock: clock, Log: clustertest.Quiet(), Observer: NoObserver{}})
 }
 
 // fakeClock advances only when the test says so.
@@ -181,15 +185,12 @@ func (f *fakeFence) Detach()               {}
 type fakeDisk struct {
 	maxLease  time.Duration
 	opened    uint64
-	lastLease storage.LastQuorum
 	beforeSet func() error // if set, it runs first and may fail the write
 	hangs     bool         // beforeSet blocks
 }
 
-func (d *fakeDisk) MaxLease() time.Duration            { return d.maxLease }
-func (d *fakeDisk) Opened() uint64                     { return d.opened }
-func (d *fakeDisk) LastQuorum() storage.LastQuorum     { return d.lastLease }
-func (d *fakeDisk) SetLastQuorum(a storage.LastQuorum) { d.lastLease = a }
+func (d *fakeDisk) MaxLease() time.Duration { return d.maxLease }
+func (d *fakeDisk) Opened() uint64          { return d.opened }
 
 func (d *fakeDisk) SetMaxLease(lease time.Duration) error {
 	if d.beforeSet != nil {

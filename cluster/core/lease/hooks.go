@@ -15,7 +15,8 @@ import (
 // scripts of a group that this host may serve without a lease need no grant either.
 type Hooks struct {
 	script.Executor
-	Lease *Manager
+	Lease *Lease
+	View  func() *state.State
 }
 
 // Exec runs a script, like [script.Runner.Exec]. It recognizes prepare and release scripts by their documented variables
@@ -23,7 +24,7 @@ type Hooks struct {
 // node, so no other node can be serving the group or running one of its scripts. It refuses to run such a script
 // without VIPD_HOOK, unless the specification has another use for the same program.
 func (h Hooks) Exec(ctx context.Context, c script.Command) (output string, err error) {
-	view := h.Lease.options.Replica.View()
+	view := h.View()
 	if c.Variable("VIPD_HOOK") == "" {
 		if isOnlyAHook(view, c.Path) {
 			return "", fmt.Errorf("%s is a prepare or release script, and runs only under its group's lease", c.Path)
@@ -35,14 +36,12 @@ func (h Hooks) Exec(ctx context.Context, c script.Command) (output string, err e
 		return "", script.ErrLeaseEnded
 	}
 	ips := g.IPs()
-	gate := h.Lease.options.Gate
-	c.Leased = slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !gate.Permits(ip, true) })
+	c.Leased = slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !h.Lease.gate.Permits(ip, true) })
 	if c.Leased {
-		pinned := gate.pin(ips)
-		defer h.Lease.unpin(pinned)
-		if len(pinned) < len(ips) {
+		if !h.Lease.scripts.begin(ips) {
 			return "", script.ErrLeaseEnded
 		}
+		defer h.Lease.endScript(ips)
 	}
 	return h.Executor.Exec(ctx, c)
 }

@@ -71,7 +71,9 @@ func newHostOptions(t *testing.T) (HostOptions, *fakeKernel) {
 	t.Cleanup(func() { clustertest.Check(t, dir.Close()) })
 	clock := newFakeClock()
 	kernel := newFakeKernel(t, clock)
-	return HostOptions{Clock: clock, Log: clustertest.Quiet(), Kernel: kernel, Alarms: platform.NoAlarms(), Dir: dir, Enforced: true}, kernel
+	return HostOptions{
+		Clock: clock, Log: clustertest.Quiet(), Kernel: kernel, Alarm: &fakeAlarm{}, Observer: NoObserver{}, Dir: dir, Enforced: true,
+	}, kernel
 }
 
 func validHold(o HostOptions) storage.RestartHold {
@@ -84,14 +86,14 @@ func TestOpenHostAdoptsWhatStillPasses(t *testing.T) {
 	h, err := OpenHost(o)
 	clustertest.Check(t, err)
 	clustertest.Diff(t, "passing", "1", kernel.fence.passes())
-	clustertest.Diff(t, "serves 1", true, h.Gate.Serves(ip("1")))
-	clustertest.Diff(t, "serves 2", false, h.Gate.Serves(ip("2")))
-	clustertest.Diff(t, "lease ID", promise.LeaseID(7), h.Adopted.Client.LeaseID)
+	clustertest.Diff(t, "serves 1", true, h.Gate.Fence.Serves(ip("1")))
+	clustertest.Diff(t, "serves 2", false, h.Gate.Fence.Serves(ip("2")))
+	clustertest.Diff(t, "lease ID", promise.LeaseID(7), h.RestartHold.Adopted.Client.LeaseID)
 	clustertest.Diff(t, "guarded", "1 2", numbersOf(h.Guard().Addresses))
 
 	h, err = OpenHost(o)
 	clustertest.Check(t, err)
-	clustertest.Diff(t, "adopted a second time", false, h.Adopted != nil)
+	clustertest.Diff(t, "adopted a second time", false, h.RestartHold.Adopted != nil)
 }
 
 func TestGuardIsSavedWhenTheDiskRecovers(t *testing.T) {
@@ -123,7 +125,7 @@ func TestOpenHostRemovesWhatItMayNotAdopt(t *testing.T) {
 	for name, spoil := range map[string]func(*HostOptions, *storage.RestartHold){
 		"rebooted":       func(_ *HostOptions, h *storage.RestartHold) { h.Boot = "earlier" },
 		"suspended":      func(o *HostOptions, _ *storage.RestartHold) { o.Clock.(*fakeClock).slept = time.Second },
-		"nearly expired": func(o *HostOptions, h *storage.RestartHold) { h.Until = int64(o.Clock.Now().Add(minAdoptedLease / 2)) },
+		"nearly expired": func(o *HostOptions, h *storage.RestartHold) { h.Until = int64(o.Clock.Now().Add(time.Second / 2)) },
 		"expired":        func(_ *HostOptions, h *storage.RestartHold) { h.Until = 1 },
 		"unreadable":     func(_ *HostOptions, h *storage.RestartHold) { h.LeaseState = []byte(`[]`) },
 		"no fence":       func(o *HostOptions, _ *storage.RestartHold) { o.Enforced = false },
@@ -135,7 +137,7 @@ func TestOpenHostRemovesWhatItMayNotAdopt(t *testing.T) {
 			clustertest.Check(t, o.Dir.SaveHold(hold))
 			h, err := OpenHost(o)
 			clustertest.Check(t, err)
-			clustertest.Diff(t, "adopted", false, h.Adopted != nil)
+			clustertest.Diff(t, "adopted", false, h.RestartHold.Adopted != nil)
 			clustertest.Diff(t, "addresses on the host", "", numbersOf(kernel.addresses.leftovers))
 			if o.Enforced {
 				clustertest.Diff(t, "passing", "", kernel.fence.passes())

@@ -94,7 +94,8 @@ func TestUnwantedAddressGoesToTheNextClaimant(t *testing.T) {
 func TestWithoutFenceAddressIsReleasedOnlyWhenRemoved(t *testing.T) {
 	c := newTestCluster(t, "a")
 	a := c.node("a")
-	a.gate.fence = NoFence()
+	a.gate.Fence.options.Kernel = NoFence()
+	a.gate.Fence.timer.kernel = NoFence()
 	a.want(1, promise.Chosen, "1")
 	c.run(2 * lease)
 	a.Claim([]promise.Want{{Address: ip("1"), Rank: promise.None}})
@@ -174,7 +175,7 @@ func TestStaleReportIsNoChallenge(t *testing.T) {
 	c.run(time.Millisecond)
 	b.partitioned = true
 	c.run(handover)
-	clustertest.Diff(t, "addresses that a voter reports as contested", 2, len(c.node("a").contestedSince))
+	clustertest.Diff(t, "b's own voter grants 1 to", "a", b.grantee("1"))
 	for range 2 * lease / renew {
 		c.run(renew)
 		clustertest.Diff(t, "challenged addresses", 0, len(c.node("a").Challenged()))
@@ -220,7 +221,7 @@ func TestBurstOfClaimsIsSavedAFewTimes(t *testing.T) {
 		t.Errorf("b has written %d bytes for a state of %d", b.store.written, len(b.store.data))
 	}
 	b.restart()
-	clustertest.Diff(t, "startup wait after a later crash", false, b.voter.InStartupWait())
+	clustertest.Diff(t, "startup wait after a later crash", false, !b.Voter.Status().PastStartupWait)
 }
 
 func TestVoterThatEndsDuringABurstForgetsNoGrant(t *testing.T) {
@@ -231,7 +232,7 @@ func TestVoterThatEndsDuringABurstForgetsNoGrant(t *testing.T) {
 				b.stop()
 			}
 			b.restart()
-			clustertest.Diff(t, "startup wait", !stopsCleanly, b.voter.InStartupWait())
+			clustertest.Diff(t, "startup wait", !stopsCleanly, !b.Voter.Status().PastStartupWait)
 		})
 	}
 }
@@ -332,8 +333,8 @@ func TestVotersStopRenewingForAnOutdatedConfiguration(t *testing.T) {
 func TestReplacedVoterGrantsNothing(t *testing.T) {
 	c := newServingCluster(t, "a", "b", "c")
 	c.commit(started(c, "b", "copy"))
-	clustertest.Diff(t, "b is replaced", true, c.node("b").Status().Replaced)
-	clustertest.Diff(t, "a is replaced", false, c.node("a").Status().Replaced)
+	clustertest.Diff(t, "b is replaced", true, c.node("b").Voter.Status().Replaced)
+	clustertest.Diff(t, "a is replaced", false, c.node("a").Voter.Status().Replaced)
 	c.node("c").partitioned = true
 	c.expect("when a needs b's vote", failover, "")
 }
@@ -366,7 +367,7 @@ func TestPairWithoutLeasesReachesQuorumAgain(t *testing.T) {
 	for number, n := range map[string]*testNode{"1": a, "2": b} {
 		n.holderStuck = true
 		n.gate.AllowWithoutLease(ips(number), n.clock.in(time.Hour))
-		n.gate.Pass(ips(number))
+		n.gate.Fence.Pass(ips(number))
 	}
 	b.partitioned = false
 	c.run(lease)
@@ -396,7 +397,7 @@ func TestRaisedLeaseWaitsForTheDisk(t *testing.T) {
 		clustertest.Diff(t, "lease before the write", lease, renewOnce())
 	}
 	close(written)
-	a.writers.Wait()
+	a.awaitDisk()
 	clustertest.Diff(t, "lease after the write", state.WAN.Lease, renewOnce())
 }
 
@@ -409,7 +410,7 @@ func TestVoterStoresLongerLeaseWhenItsDiskRecovers(t *testing.T) {
 	for range 2 * writeRetry / state.WAN.Renew {
 		a.clock.advance(state.WAN.Renew)
 		a.tick()
-		a.writers.Wait()
+		a.awaitDisk()
 	}
 	clustertest.Diff(t, "lease", state.WAN.Lease, -a.SinceLeaseExpiry())
 }
@@ -435,9 +436,9 @@ func TestVotersGrantNoLongerLeaseThanTheLogPermits(t *testing.T) {
 				c.run(lease)
 			}
 			a := c.node("a")
-			long := a.timing
-			long.Lease = 10 * lease
-			a.step(func() { a.stepClient(promise.TimingChanged{Timing: long}) })
+			outdated := a.self.LeaseView(c.replica.View(), true, lease)
+			outdated.Timing.Lease = 10 * lease
+			a.Manager.steps.take(func(now uptime.Instant) { a.follow(now, outdated, 0) })
 			c.expectThroughout("while a requests the long lease", 2*lease, "a: 1 2")
 			a.stopped = true
 			c.expect("one ordinary lease after a has failed", failover, "b: 1 2")
@@ -474,7 +475,7 @@ func TestLeaseStaysFastUntilTheLogIsReplayed(t *testing.T) {
 	c.run(2 * lease)
 	c.replica.isReplaying = true
 	for _, n := range c.nodes {
-		n.writers.Wait()
+		n.awaitDisk()
 		n.restart()
 	}
 	c.expect("after the restart", lease, "a: 1 2")
@@ -489,7 +490,7 @@ func TestLeaseStaysFastUntilTheLogIsReplayed(t *testing.T) {
 func TestExtendedLease(t *testing.T) {
 	c := newServingCluster(t, "a", "b", "c")
 	a := c.node("a")
-	a.ExtendUntil(a.clock.in(10 * time.Second))
+	a.hold.ExtendUntil(a.clock.in(10 * time.Second))
 	c.run(lease)
 	if got := a.LongestGrant(); got > lease {
 		t.Fatalf("granted for %v before the log permits an extension", got)
@@ -497,7 +498,7 @@ func TestExtendedLease(t *testing.T) {
 
 	a.extendLease(10 * time.Second)
 	c.run(lease)
-	clustertest.Diff(t, "extension is over", false, a.ExtensionOver())
+	clustertest.Diff(t, "extension is over", false, a.LongestGrant() <= lease)
 	a.stopped = true
 	c.expectThroughout("during the restart-hold", 8*time.Second, "a: 1 2")
 	c.expect("after its end", 2*time.Second, "b: 1 2")
@@ -568,11 +569,11 @@ func TestCanceledExtensionIsNotOverUntilItExpires(t *testing.T) {
 			n := c.node("c")
 			n.extendLease(10 * time.Second)
 			c.run(lease)
-			n.ExtendUntil(0)
+			n.hold.ExtendUntil(0)
 			c.run(lease)
-			clustertest.Diff(t, "over after the cancellation", false, n.ExtensionOver())
+			clustertest.Diff(t, "over after the cancellation", false, n.LongestGrant() <= lease)
 			c.run(8 * time.Second)
-			clustertest.Diff(t, "over after the expiry", true, n.ExtensionOver())
+			clustertest.Diff(t, "over after the expiry", true, n.LongestGrant() <= lease)
 		})
 	}
 }
@@ -586,7 +587,7 @@ func TestExtensionEndsWhileTheDaemonIsStopped(t *testing.T) {
 	c.run(3 * time.Second)
 	a.stopped = false
 	c.run(3 * time.Second)
-	clustertest.Diff(t, "extension is over", true, a.ExtensionOver())
+	clustertest.Diff(t, "extension is over", true, a.LongestGrant() <= lease)
 }
 
 // Status.
@@ -596,50 +597,11 @@ func TestSinceLastRenewal(t *testing.T) {
 	a := c.node("a")
 	c.node("b").partitioned = true
 	c.run(lease)
-	if got := a.SinceLastRenewal("b"); got < lease-handover || got > lease+renew {
+	if got := a.Voter.Renewals.SinceLastRenewal("b"); got < lease-handover || got > lease+renew {
 		t.Errorf("SinceLastRenewal = %v, want about %v", got, lease)
 	}
-	clustertest.Diff(t, "has voted for a second", true, a.VoterLongerThan(time.Second))
-	clustertest.Diff(t, "has voted for a minute", false, a.VoterLongerThan(time.Minute))
-}
-
-func TestQuorumLossHasACause(t *testing.T) {
-	const outage = 2 * time.Second
-	for cause, interrupt := range map[state.Cause]func(*testCluster, *testNode){
-		state.DaemonKilled: func(_ *testCluster, n *testNode) { n.restart() },
-		state.HostRebooted: func(_ *testCluster, n *testNode) {
-			n.disk.lastLease.Boot = "earlier"
-			n.reboot()
-		},
-		state.DaemonStalled: func(c *testCluster, n *testNode) {
-			n.stopped = true
-			c.run(outage)
-			n.stopped = false
-		},
-		state.NodePartitioned: func(c *testCluster, n *testNode) {
-			n.partitioned = true
-			c.run(outage)
-			n.partitioned = false
-		},
-		state.HostSuspended: func(_ *testCluster, n *testNode) {
-			n.clock.slept += outage
-			n.clock.advance(outage)
-		},
-	} {
-		t.Run(string(cause), func(t *testing.T) {
-			c := newServingCluster(t, "a", "b", "c")
-			a := c.node("a")
-			clustertest.Diff(t, "duration before", 0, a.Status().LastLoss.Duration())
-			interrupt(c, a)
-			c.run(lease)
-			loss := a.Status().LastLoss
-			clustertest.Diff(t, "cause", cause, loss.Why.Cause)
-			usesWallClock := cause == state.DaemonKilled || cause == state.HostRebooted
-			if got := loss.Duration(); !usesWallClock && (got < outage || got > outage+lease) {
-				t.Errorf("duration = %v, want about %v", got, outage)
-			}
-		})
-	}
+	clustertest.Diff(t, "has voted for a second", true, a.Voter.Renewals.VoterLongerThan(time.Second))
+	clustertest.Diff(t, "has voted for a minute", false, a.Voter.Renewals.VoterLongerThan(time.Minute))
 }
 
 // The timer.
@@ -656,7 +618,7 @@ func TestIdleNodeWakesOncePerRenewal(t *testing.T) {
 
 func TestFailingTimerIsFatal(t *testing.T) {
 	a := newTestCluster(t, "a").node("a")
-	a.timer = fakeTimer{err: errors.New("bad file descriptor")}
+	a.timer.host = fakeTimer{err: errors.New("bad file descriptor")}
 	a.tick()
 	clustertest.Diff(t, "fatal errors", 1, len(a.options.Fatal))
 }
@@ -664,7 +626,7 @@ func TestFailingTimerIsFatal(t *testing.T) {
 // This test uses the host's clock and timers.
 func TestRunRenewsUntilItEnds(t *testing.T) {
 	for name, keep := range map[string]bool{"stop": false, "restart-hold": true} {
-		gate := NewGate(platform.HostClock(), NoFence(), platform.NoAlarms(), clustertest.Quiet())
+		gate := newGate(platform.HostClock(), NoFence(), platform.NoAlarms().Addresses)
 		t.Run(name, func(t *testing.T) {
 			options := newTestCluster(t, "a").node("a").options
 			options.Clock = platform.HostClock()
@@ -673,13 +635,13 @@ func TestRunRenewsUntilItEnds(t *testing.T) {
 			m := NewManager(options)
 			clustertest.Runs(t, m.Run)
 			poll.Until(t, "the address is granted", func() bool {
-				m.Claim([]promise.Want{{Address: ip("1"), Generation: 1}})
+				m.Lease.Claim([]promise.Want{{Address: ip("1"), Generation: 1}})
 				return gate.Permits(ip("1"), false)
 			})
 			first := gate.Deadline()
 			poll.Until(t, "the lease is renewed", func() bool { return gate.Deadline().After(first) })
 			if keep {
-				gate.KeepForRestart()
+				options.RestartHold.Keep(true)
 			}
 		})
 		clustertest.Diff(t, "the fence has a deadline after a "+name, keep, gate.Deadline() != 0)
@@ -742,7 +704,7 @@ func (n *testNode) injectFault(random *rand.Rand) {
 		n.holderStuck = true
 		n.blockStuck = true
 	case 8:
-		if !n.stopped && n.gate.IsOpen() && n.fence.isOpen() {
+		if !n.stopped && n.gate.Fence.Status().IsOpen && n.fence.isOpen() {
 			n.restartAndAdopt()
 		}
 	}

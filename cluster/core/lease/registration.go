@@ -4,7 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
+	"vipd/cluster/platform"
 )
 
 // Registration says what the log has to know about this process and its lease. A [consensus.Syncer] commits that.
@@ -12,17 +14,19 @@ import (
 // A voter grants nothing until the log names its process. Leaders and rebooted voters take the longest lease that may be
 // in use from the log, so a node lowers that figure only when its own longer lease has ended.
 type Registration struct {
-	Self  state.Identity
-	Lease RegisteredLease
+	Self        state.Identity
+	Clock       platform.Clock
+	Lease       RegisteredLease
+	Voter       func() VoterStatus
+	RestartHold *RestartHold
+	Observer    Observer
 
 	stopping atomic.Bool
 }
 
-// RegisteredLease is the part of [Manager] that a Registration reads.
+// RegisteredLease is the part of [Lease] that a Registration reads.
 type RegisteredLease interface {
-	Status() Status
 	HasLease() bool
-	ExtensionOver() bool
 	LongestGrant() time.Duration
 }
 
@@ -33,7 +37,7 @@ func (r *Registration) SetStopping(stopping bool) { r.stopping.Store(stopping) }
 // Due returns the next command to propose, or nil if the state is up to date.
 func (r *Registration) Due(view *state.State) *state.Command {
 	me := r.Self.EntryIn(view)
-	status := r.Lease.Status()
+	status := r.Voter()
 	switch {
 	case me == nil || status.Replaced || r.Self.MustBeAdmitted(me):
 		return nil
@@ -41,7 +45,7 @@ func (r *Registration) Due(view *state.State) *state.Command {
 		// The quorum may need this voter until it has left Raft's configuration, and the learner that is to replace it
 		// is not promoted without a lease. One registration is enough for a process to grant leases.
 		if view.Votes(me.Name) && !status.WasRegistered && !r.Self.IsRegisteredIn(view) {
-			return r.started(me, status)
+			return r.started(me)
 		}
 		return nil
 	case r.stopping.Load():
@@ -50,16 +54,24 @@ func (r *Registration) Due(view *state.State) *state.Command {
 		if status.WasRegistered && !r.Lease.HasLease() {
 			return nil // The leader has declared this process failed, and would do so again.
 		}
-		return r.started(me, status)
-	case me.ExtendedLease != 0 && r.Lease.ExtensionOver():
-		return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name}}
-	case view.AwaitsProfileConfirmation(me) && r.Lease.ExtensionOver():
-		return &state.Command{ConfirmProfile: &state.ConfirmProfile{Node: me.Name, ProfileIndex: view.ProfileIndex}}
+		return r.started(me)
 	}
+	return r.dueForLease(view, me)
+}
 
-	// If this node's lease is longer than the log says, the log has to be corrected. That happens if the end of one
-	// restart-hold was committed after the start of the next, or if initialTiming chose a longer lease than the profile has.
-	if granted := r.Lease.LongestGrant(); granted > view.MaxLeaseOf(me.Name) {
+// dueForLease returns the command that brings the log's record of this node's longest lease up to date, or nil.
+func (r *Registration) dueForLease(view *state.State, me *state.Node) *state.Command {
+	isExtending := r.Clock.Now().Before(r.RestartHold.Until())
+	granted := r.Lease.LongestGrant()
+	switch view.LongestLease(0).Compare(me.Name, view.Profile.Timing(), granted, isExtending) {
+	case promise.Ordinary:
+		if me.ExtendedLease != 0 {
+			return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name}}
+		}
+		if view.AwaitsProfileConfirmation(me) {
+			return &state.Command{ConfirmProfile: &state.ConfirmProfile{Node: me.Name, ProfileIndex: view.ProfileIndex}}
+		}
+	case promise.Unrecorded:
 		roundedUp := min(granted.Truncate(time.Second)+time.Second, state.MaxLease)
 		return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name, Lease: roundedUp}}
 	}
@@ -67,11 +79,11 @@ func (r *Registration) Due(view *state.State) *state.Command {
 }
 
 // started returns the command that registers this process in place of the one that the node's entry names.
-func (r *Registration) started(me *state.Node, status Status) *state.Command {
+func (r *Registration) started(me *state.Node) *state.Command {
 	return &state.Command{Started: &state.Started{
 		Process:   state.Process{Node: me.Name, Incarnation: r.Self.Incarnation},
 		DataDirID: r.Self.DataDirID,
 		Previous:  me.Incarnation,
-		Why:       status.LastLoss.Why,
+		Why:       r.Observer.Why(),
 	}}
 }

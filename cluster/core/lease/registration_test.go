@@ -6,19 +6,18 @@ import (
 
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/uptime"
 )
 
 // registeredLease is a lease whose state a test sets.
 type registeredLease struct {
-	status   Status
+	status   VoterStatus
 	hasLease bool
 	extended bool
 	granted  time.Duration
 }
 
-func (l *registeredLease) Status() Status              { return l.status }
 func (l *registeredLease) HasLease() bool              { return l.hasLease }
-func (l *registeredLease) ExtensionOver() bool         { return !l.extended }
 func (l *registeredLease) LongestGrant() time.Duration { return l.granted }
 
 func TestDueCommand(t *testing.T) {
@@ -30,7 +29,7 @@ func TestDueCommand(t *testing.T) {
 	left := *leaving
 	left.Voters.Names = []string{"b"}
 	nothing := func(*Registration) {}
-	wasRegistered := Status{WasRegistered: true}
+	wasRegistered := VoterStatus{WasRegistered: true}
 	for _, tt := range []struct {
 		name  string
 		view  *state.State
@@ -44,7 +43,7 @@ func TestDueCommand(t *testing.T) {
 		{"back after a failure", stopped, registeredLease{status: wasRegistered, hasLease: true}, nothing, "started"},
 		{"restarted", running, registeredLease{}, func(r *Registration) { r.Self.Incarnation = "next" }, "started"},
 		{"not a member", running, registeredLease{}, func(r *Registration) { r.Self.DataDirID = "other" }, ""},
-		{"replaced by another process", stopped, registeredLease{status: Status{Replaced: true}}, nothing, ""},
+		{"replaced by another process", stopped, registeredLease{status: VoterStatus{Replaced: true}}, nothing, ""},
 		{"stopping", stopped, registeredLease{}, func(r *Registration) { r.SetStopping(true) }, ""},
 		{"leaving voter", leaving, registeredLease{}, nothing, "started"},
 		{"told to leave before it has registered", leaving, registeredLease{}, func(r *Registration) { r.SetStopping(true) }, "started"},
@@ -57,8 +56,15 @@ func TestDueCommand(t *testing.T) {
 		{"restart-hold erased during another node's", otherExtended, registeredLease{granted: 10 * time.Second}, nothing, "extend lease"},
 	} {
 		r := &Registration{
-			Self:  state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"},
-			Lease: &tt.lease,
+			Self:        state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"},
+			Lease:       &tt.lease,
+			Clock:       newFakeClock(),
+			Voter:       func() VoterStatus { return tt.lease.status },
+			RestartHold: &RestartHold{},
+			Observer:    NoObserver{},
+		}
+		if tt.lease.extended {
+			r.RestartHold.ExtendUntil(uptime.Never)
 		}
 		tt.setup(r)
 		got := ""

@@ -53,8 +53,8 @@ type stateFile struct {
 	isErased bool           // the state was erased instead of saved, for lack of budget
 }
 
-func newStateFile(o Options) stateFile {
-	return stateFile{
+func newStateFile(o Options) *stateFile {
+	return &stateFile{
 		store:     o.RuntimeStore,
 		clock:     o.Clock,
 		log:       o.Log,
@@ -64,28 +64,32 @@ func newStateFile(o Options) stateFile {
 	}
 }
 
-// load returns the state of this process's immediate predecessor. found is false if there is no state that can be
-// trusted; the voter then starts as it does after a boot.
-func (f *stateFile) load() (saved savedState, found bool) {
+// load returns the state of this process's immediate predecessor, or nil if there is none that can be trusted. The voter then starts
+// as it does after a boot.
+func (f *stateFile) load() *savedState {
+	var saved savedState
 	data, err := f.store.Load()
 	if err == nil && len(data) > 0 {
 		saved, err = decodeState(data)
 	}
 	if err != nil {
 		f.log.Warn("cannot read the previous voter state; waiting for its grants to expire", "error", err)
-		return savedState{}, false
+		return nil
 	}
-	// A process in between may have used another store, and have granted what this one does not show.
-	isPredecessor := saved.BootID == f.bootID && saved.DataDirID == f.dataDirID && saved.Opened+1 == f.opened
-	wasSuspended := f.clock.Suspended()-saved.Suspended > minSuspension
-	if !isPredecessor || wasSuspended {
-		return savedState{}, false
+	writer := promise.Origin{BootID: saved.BootID, Suspended: saved.Suspended, DataDirID: saved.DataDirID, Opened: saved.Opened}
+	if !writer.Precedes(promise.Origin{BootID: f.bootID, Suspended: f.clock.Suspended(), DataDirID: f.dataDirID, Opened: f.opened}) {
+		return nil
 	}
-	return saved, true
+	return &saved
 }
 
-// hasBudget reports whether the state may be saved now.
-func (f *stateFile) hasBudget() bool { return f.paidAt.Sub(f.clock.Now()) < maxDebt }
+// saveOrErase saves a voter's state if the budget allows that. Errors are as for save.
+func (f *stateFile) saveOrErase(voter *promise.Voter) error {
+	if f.paidAt.Sub(f.clock.Now()) < maxDebt {
+		return f.save(voter.State())
+	}
+	return f.erase()
+}
 
 // save replaces the saved state. Losing the state is safe, so save returns an error only if the next process would
 // find an outdated one.

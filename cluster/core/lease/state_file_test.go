@@ -58,7 +58,8 @@ func TestOnlyThePredecessorsStateIsLoaded(t *testing.T) {
 			clustertest.Check(t, file.save(voterState(2)))
 			file.opened++
 			tt.change(&file, store)
-			saved, found := file.load()
+			saved := file.load()
+			found := saved != nil
 			clustertest.Diff(t, "found", tt.wantFound, found)
 			if found {
 				clustertest.Diff(t, "lease ID", 7, saved.LeaseID)

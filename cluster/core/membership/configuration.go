@@ -28,7 +28,8 @@ type ConfigurationOptions struct {
 }
 
 // Configuration changes who votes and who is a member, as far as that is safe. It chooses nothing: its caller asks for a
-// change, and gets an error unless this node leads and the change may start now. It is safe for concurrent use.
+// change, and gets an error unless this node leads and the change may start now. [promise.ChangeDelay] decides that. A
+// Configuration is safe for concurrent use.
 type Configuration struct {
 	options ConfigurationOptions
 	wake    chan struct{}
@@ -37,17 +38,8 @@ type Configuration struct {
 
 	mu          loop.Mutex
 	suspensions *platform.Suspensions
-	delay       voterChangeDelay
-	term        uint64        // in which delay was started
-	configIndex uint64        // of the newest committed configuration seen
-	maxLease    time.Duration // in the newest state seen
-	holds       map[string]restartHold
-}
-
-// restartHold is a restart-hold in the state, and when this process first saw it.
-type restartHold struct {
-	index  uint64
-	seenAt uptime.Instant
+	delay       promise.ChangeDelay
+	extensions  promise.RunningExtensions
 }
 
 // NewConfiguration returns a Configuration that permits no change of the voters before Lead is called.
@@ -62,6 +54,8 @@ func NewConfiguration(o ConfigurationOptions) *Configuration {
 // Run follows the log until ctx ends, so that the waits begin when their causes are committed.
 func (c *Configuration) Run(ctx context.Context) error {
 	loop.Run(ctx, c.wake, func() time.Duration {
+		c.mu.Lock()
+		defer c.mu.Unlock()
 		c.observe()
 		return loop.UntilWoken
 	})
@@ -72,8 +66,7 @@ func (c *Configuration) Run(ctx context.Context) error {
 func (c *Configuration) Lead(ctx context.Context) error {
 	term := c.options.Raft.Term()
 	c.mu.Lock()
-	c.term = term
-	c.delay.Elected(c.options.Clock.Now())
+	c.delay.Elected(c.options.Clock.Now(), term)
 	c.mu.Unlock()
 
 	<-ctx.Done()
@@ -84,62 +77,34 @@ func (c *Configuration) Lead(ctx context.Context) error {
 	return nil
 }
 
-// observe starts the waits that the current view calls for, and returns that view.
-func (c *Configuration) observe() *state.State {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	view := c.options.Raft.View()
+// observe starts the waits that the current view calls for, and returns that view. The caller holds mu.
+func (c *Configuration) observe() (uptime.Instant, promise.View) {
+	view := c.options.Raft.View().LeaseView(c.options.MaxLease())
 	now := c.options.Clock.Now()
-	// After a suspension, the clock no longer tells how much time has passed.
 	if c.suspensions.Since() != 0 {
-		c.delay.Restart(now)
-		c.holds = nil
+		c.delay.Suspended(now)
+		c.extensions.Suspended()
 	}
-	// A node may end its extended lease in the log while a normal lease is still left of it.
-	if view.Voters.Index > c.configIndex || view.MaxLeaseInUse() < c.maxLease {
-		c.delay.Restart(now)
-	}
-	c.configIndex = view.Voters.Index
-	c.maxLease = view.MaxLeaseInUse()
-
-	holds := map[string]restartHold{}
-	for name, node := range view.Nodes {
-		switch known, seen := c.holds[name]; {
-		case node.ExtendedLease == 0:
-		case seen && known.index == node.ExtendedAt:
-			holds[name] = known
-		default:
-			holds[name] = restartHold{index: node.ExtendedAt, seenAt: now}
-		}
-	}
-	c.holds = holds
-	return view
+	c.delay.Follow(now, view)
+	c.extensions.Follow(now, view)
+	return now, view
 }
 
 // MayChangeVoters reports whether Promote, Demote and the removal of a voter would be accepted now.
 func (c *Configuration) MayChangeVoters() bool {
-	raft := c.options.Raft
-	view := c.observe()
-	// A daemon that has just started may use the default lease until it has replayed its log, and the log does not record that.
-	maxLease := max(view.MaxLeaseInUse(), c.options.MaxLease(), state.LAN.Lease)
-	isCommitted := raft.NewestConfig() == view.Voters.Index
-	term := raft.Term()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return isCommitted && term == c.term && c.delay.Over(c.options.Clock.Now(), maxLease, view.Profile.Margin)
+	now, view := c.observe()
+	logConfig := c.options.Raft.NewestConfig()
+	return c.delay.IsOver(now, view, c.options.Raft.Term(), logConfig)
 }
 
 // MayHaveExtendedLease reports whether the lease of a node's restart-hold may still be running.
 func (c *Configuration) MayHaveExtendedLease(node string) bool {
-	view := c.observe()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	hold, found := c.holds[node]
-	if !found || view.Nodes[node] == nil {
-		return found
-	}
-	duration := promise.Timing{Margin: view.Profile.Margin}.PromiseDuration(view.Nodes[node].ExtendedLease)
-	return c.options.Clock.Now().Sub(hold.seenAt) < duration
+	now, view := c.observe()
+	return c.extensions.Has(now, view, node)
 }
 
 // CheckCommand returns an error if the leader must not commit a command now.

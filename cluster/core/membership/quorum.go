@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 )
 
@@ -21,7 +22,7 @@ func HasQuorumWithout(isLive map[string]bool, name string) bool {
 			live++
 		}
 	}
-	return live > remaining/2
+	return live >= promise.Quorum(remaining)
 }
 
 // CheckRemovable returns an error if removing the named member would leave the cluster without a quorum.

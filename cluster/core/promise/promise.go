@@ -8,8 +8,11 @@
 // Clients claim in advance the addresses for which they are successors, so when a holder fails, the voters grant its
 // addresses to the next in line without further coordination.
 //
-// Both types are pure state machines without goroutines, clocks or I/O; package lease drives them. The tests explore
-// every order of events on small clusters, and show for each rule what breaks without it.
+// The log only says who the voters are and how long a lease lasts. [MemberVoter] and [MemberClient] wrap the two types with the
+// rules for a log that lags, is being replayed or was rolled back, and [ChangeDelay] is the leader's part.
+//
+// All are pure state machines without goroutines, clocks or I/O; package lease drives them. The tests explore every order of
+// events on small clusters, and show for each rule what breaks without it.
 package promise
 
 import (
@@ -100,16 +103,6 @@ type RenewResponse struct {
 	Grants      Changes[Grant]
 	Challengers []Claim // claims that precede the client's own on addresses that it has been granted
 }
-
-// VotersCommitted is a committed voter configuration. A state machine learns it from its own log, or from a voter that
-// rejects an outdated request.
-type VotersCommitted struct {
-	Index uint64
-	Names []string
-}
-
-// Quorum returns how many of a number of voters form a quorum.
-func Quorum(voters int) int { return voters/2 + 1 }
 
 // Events of both state machines.
 type (

@@ -16,7 +16,6 @@ import (
 // omission is a rule of the protocol, with a source change that removes it.
 type omission struct {
 	rule     string
-	file     string
 	old, new string
 	test     string         // a pattern for the test that must fail without the rule
 	failure  *regexp.Regexp // the expected failure
@@ -25,100 +24,164 @@ type omission struct {
 var (
 	splitBrain = regexp.MustCompile(`split brain`)
 	noHolder   = regexp.MustCompile(`addresses are held|has no holder|never gets a holder`)
+	keepsLease = regexp.MustCompile(`keeps a lease`)
 	failed     = regexp.MustCompile(`--- FAIL`)
 )
 
 const (
-	withdrawal   = "EveryOrder/the_client_withdraws_its_claim$"
-	voterRestart = "EveryOrder/the_client_withdraws_its_claim,_and_the_voter_restarts"
-	lease        = "EveryOrder/the_lease_changes"
-	saving       = "EveryOrder/the_lease_and_the_profile_change"
+	withdrawal   = "EveryOrder$/the_client_withdraws_its_claim$"
+	voterRestart = "EveryOrder$/the_client_withdraws_its_claim,_and_the_voter_restarts"
+	lease        = "EveryOrder$/the_lease_changes"
+	saving       = "EveryOrder$/the_lease_and_the_profile_change"
 	random       = "RandomFaults"
+	log          = "EveryOrderOfTheLog/"
 )
 
 var omissions = []omission{
-	{"a voter keeps a grant for longer than the lease", "promise.go",
+	{"a voter keeps a grant for longer than the lease",
 		"return lease + lease/100 + t.Margin", "return lease", withdrawal, splitBrain},
-	{"a client counts from when it sent the request", "client.go",
+	{"a client counts from when it sent the request",
 		"c.handleResponse(now, event)", "event.Expiry = now.Add(c.timing.Lease); c.handleResponse(now, event)", withdrawal, splitBrain},
-	{"an address has one owner", "voter.go",
+	{"an address has one owner",
 		"owner := v.owners[address]", "var owner *session", random, splitBrain},
-	{"a quorum is a majority", "promise.go",
-		"return voters/2 + 1", "return max(1, voters/2)", "EveryOrder/two_voters$", splitBrain},
-	{"a new voter waits", "voter.go",
+	{"a quorum is a majority",
+		"return voters/2 + 1", "return max(1, voters/2)", "EveryOrder$/two_voters$", splitBrain},
+	{"a new voter waits",
 		"v.grantAfter = now.Add(v.timing.PromiseDuration(v.maxLease))", "v.grantAfter = now", voterRestart, splitBrain},
-	{"a grant names its claim", "client.go",
+	{"a grant names its claim",
 		"a != nil && a.Number == grant.Number", "a != nil", withdrawal, splitBrain},
-	{"grants end with their session", "client.go",
+	{"grants end with their session",
 		"c.resetSession(p, r.Session, r.Number)", "p.session, p.number, p.renewNow = r.Session, r.Number, true", random, splitBrain},
-	{"old requests are ignored", "voter.go",
+	{"old requests are ignored",
 		"case s != nil && r.Number <= s.lastRequest:", "case false:", random, splitBrain},
-	{"old responses are ignored", "client.go",
+	{"old responses are ignored",
 		"|| r.Number < p.number {", "{", random, splitBrain},
-	{"a request names its session", "voter.go",
+	{"a request names its session",
 		"case s == nil || r.Session != s.number:", "case s == nil:", "Recorded", failed},
-	{"an address is removed before it is released", "client.go",
-		"a.removing = true\n\t\t\ta.carriedUntil = 0", "c.release(a)", random, splitBrain},
-	{"a new session waits for removals", "client.go",
+	{"an address is removed before it is released",
+		"a.removing = true\n\ta.carriedUntil = 0", "c.release(a)", random, splitBrain},
+	{"a new session waits for removals",
 		"mustWait := c.removing && p.session == 0", "mustWait := false", "NothingIsReleasedBeforeItIsRemoved",
 		regexp.MustCompile("was still removing it")},
-	{"an older configuration is rejected", "voter.go",
-		"case r.ConfigIndex < v.logConfig:", "case false:", random, splitBrain},
-	{"a newer configuration is ignored", "voter.go",
-		"case r.ConfigIndex > v.logConfig:", "case false:", "RemovedVoter", failed},
-	{"the leader waits between changes of the voters", "simulator_test.go",
-		"|| w.now < w.votersMayChange {", "{", random, splitBrain},
-	{"a new claim number releases the address", "voter.go",
+	{"an older configuration is rejected",
+		"case r.ConfigIndex != v.logConfig:", "case r.ConfigIndex > v.logConfig:", random, splitBrain},
+	{"a newer configuration is ignored",
+		"case r.ConfigIndex != v.logConfig:", "case r.ConfigIndex < v.logConfig:", "RemovedVoter", failed},
+	{"a new claim number releases the address",
 		"if s.claims[claim.Address].Number != claim.Number {", "if false {", random, noHolder},
-	{"a client yields to challengers", "client.go",
+	{"a client yields to challengers",
 		"c.yield(p, challenger)", "_ = challenger", random, noHolder},
-	{"a holder yields only when a quorum reports the challenger", "client.go",
+	{"a holder yields only when a quorum reports the challenger",
 		"(reporters)) >= Quorum(len(c.voters.Names))", "(reporters)) >= 1", "Outages", failed},
-	{"an unused address goes to the chosen node", "client.go",
+	{"an unused address goes to the chosen node",
 		" || a.unused && challenger.Generation == a.Generation", "", "Unused", failed},
-	{"grants of the previous voters stay valid", "client.go",
+	{"grants of the previous voters stay valid",
 		"expiry = max(expiry, a.carriedUntil)", "", "Outages", failed},
-	{"carried grants end with any session", "client.go",
+	{"carried grants end with any session",
 		"\t\t\tc.dropCarriedGrants()\n", "", "CarriedGrants", failed},
-	{"a resumed client withdraws waiting claims", "saved_state.go",
+	{"a resumed client withdraws waiting claims",
 		"state.Addresses = append(state.Addresses, saved)", "if a.held { state.Addresses = append(state.Addresses, saved) }",
 		"ResumedClient", failed},
-	{"a client claims only with a lease", "client.go",
-		"\t\tif hasLease {", "\t\tif true {", "Outages", noHolder},
-	{"a client abandons its sessions with its lease", "client.go",
+	{"a client claims only with a lease",
+		"\tif c.hasLease {", "\tif true {", "Outages", noHolder},
+	{"a client abandons its sessions with its lease",
 		"if c.hasLease && !hasLease {", "if false {", "Outages", noHolder},
-	{"a resumed voter continues the startup wait", "saved_state.go",
+	{"a resumed voter continues the startup wait",
 		"v.grantAfter = state.GrantAfter", "v.grantAfter = 0", voterRestart, splitBrain},
-	{"a renewal for a long lease is saved", "voter.go",
+	{"a renewal for a long lease is saved",
 		"v.unsaved = v.unsaved || lease > v.timing.Lease", "", saving, splitBrain},
-	{"a change of a session's lease is saved", "voter.go",
+	{"a change of a session's lease is saved",
 		"v.unsaved = v.unsaved || v.ordinaryLease(r.Lease) != v.ordinaryLease(s.lease)", "", saving, splitBrain},
-	{"a new profile is saved", "voter.go",
+	{"a new profile is saved",
 		"v.unsaved = v.unsaved || event.Timing != v.timing", "", saving, splitBrain},
-	{"a resumed voter assumes unsaved renewals", "saved_state.go",
+	{"a resumed voter assumes unsaved renewals",
 		"max(saved.Expiry, renewed)", "max(saved.Expiry, min(renewed, now))", saving, splitBrain},
-	{"a resumed voter assumes only each session's own lease", "saved_state.go",
+	{"a resumed voter assumes only each session's own lease",
 		"PromiseDuration(saved.Lease)", "PromiseDuration(state.Timing.Lease)", saving, regexp.MustCompile("prolongs")},
-	{"a resumed voter assumes only ordinary renewals", "saved_state.go",
+	{"a resumed voter assumes only ordinary renewals",
 		"saved.Lease = v.ordinaryLease(s.lease)", "saved.Lease = s.lease", saving, regexp.MustCompile("prolongs")},
-	{"a retained address is revoked when its grants expire", "client.go",
+	{"a retained address is revoked when its grants expire",
 		"!a.removing && keepBeyond.Before(expiry)", "!a.removing && (a.want.Retain || keepBeyond.Before(expiry))",
 		"RetainDoesNotProlongAGrant", failed},
-	{"the disk covers every lease", "voter.go",
+	{"the disk covers every lease",
 		"lease := min(r.Lease, v.maxLease)", "lease := r.Lease", lease, splitBrain},
-	{"a shortened lease is reported", "voter.go",
+	{"a shortened lease is reported",
 		"r.Expiry.Add(lease - r.Lease)", "r.Expiry", lease, splitBrain},
-	{"the maximum lease falls only when it covers all grants", "voter.go",
+	{"the maximum lease falls only when it covers all grants",
 		"if s.expiry.After(covered) {", "if false && s.expiry.After(covered) {", lease, splitBrain},
-	{"the maximum lease does not fall during the startup wait", "voter.go",
+	{"the maximum lease does not fall during the startup wait",
 		"if v.InStartupWait() {", "if false {", lease, splitBrain},
-	{"a lower maximum lease is saved before it is stored", "voter.go",
+	{"a lower maximum lease is saved before it is stored",
 		"v.maxLease = needed\n\t\tv.unsaved = true", "v.maxLease = needed", "Resumed", failed},
-	{"a grant is saved before it is sent", "voter.go",
+	{"a grant is saved before it is sent",
 		"slices.Insert(actions, 0, ", "slices.Insert(actions, len(actions), ", "Resumed", failed},
-	{"the predecessor is declared dead last", "client.go",
+	{"the predecessor is declared dead last",
 		"request := RenewRequest{", "request := RenewRequest{Previous: c.previous,",
 		"RestartedHolder", regexp.MustCompile("are left")},
+
+	// A voter and its log.
+	{"a new voter waits until the log names its process",
+		"m.voter == nil && m.registration != Unregistered", "m.voter == nil", log + "a_voter_is_rolled_back", splitBrain},
+	{"a new voter waits for the longest lease in the log",
+		"max(l.inLog(), l.Disk)", "l.Disk", log + "a_voter_is_rolled_back", splitBrain},
+	{"a new voter waits for the longest lease on its disk",
+		"max(l.inLog(), l.Disk)", "l.inLog()", log + "the_log_forgets", splitBrain},
+	{"a restart-hold counts towards the longest lease",
+		"longest = max(longest, extension.Lease)", "_ = extension", log + "a_restart-hold_ends$", splitBrain},
+	{"a voter grants no more than the log permits",
+		"r.Request = m.view.Longest.limit(r)", "", log + "the_holder_is_rolled_back", splitBrain},
+	{"a replaced voter grants nothing",
+		" || m.registration == Replaced", "", log + "a_voter_is_not_itself", keepsLease},
+	{"a voter that was rolled back grants nothing",
+		" || !renewals.MayPromise", "", log + "a_voter_is_not_itself", keepsLease},
+	{"a leaving node renews nothing",
+		"membership == Member ||", "membership != Stranger ||", log + "the_holder_is_removed", keepsLease},
+	{"a removed node renews nothing",
+		"(membership == Stranger && !m.isCurrent)", "membership == Stranger", log + "the_holder_is_removed", keepsLease},
+	{"a voter learns of a configuration in its log before it grants more",
+		"{LogConfigured{renewals.LogConfig}, requests}", "{requests}", log + "a_voter_is_replaced", splitBrain},
+	{"the startup wait begins again after a suspension",
+		"case Suspended:\n\t\tm.forgotAt = now", "case Suspended:", "StartupWaitBegins", failed},
+	{"a voter that cannot save forgets its grants",
+		"\t\tm.voter = nil\n", "", "StartupWaitBegins", failed},
+	{"a host without a lease lets its own client come first",
+		"renewingFor <= renewals.OwnClientFirst", "renewingFor < 0", "OwnClientComesFirst", failed},
+
+	// A client and its log.
+	{"a client uses no profile before it has replayed the log",
+		"if !m.isCurrent {\n\t\treturn m.timing", "if false {\n\t\treturn m.timing", log + "the_logs_are_replayed", splitBrain},
+	{"a client extends its lease only when the log permits that",
+		"if wanted <= l.Extensions[node].Lease {", "if true {", log + "the_logs_are_replayed", splitBrain},
+	{"a restart-hold stays in the log until its grants have ended",
+		"case granted > profile.Lease || isExtending:", "case false:", log + "a_restart-hold_ends$", splitBrain},
+	{"a copy learns of no voters",
+		"if view.Entry != OwnEntry {", "if false {", log + "the_holder_is_a_copy", keepsLease},
+	{"a former member sends no requests",
+		"m.view.Entry == OtherDirectory && m.view.IsReplayed", "false", log + "another_node_joins", keepsLease},
+	{"one voter's report counts only when it has lasted",
+		"min(confirmedAt, now).Sub(since[ip])", "max(confirmedAt, now).Sub(since[ip])", "LastingReport", failed},
+
+	// The leader.
+	{"the leader waits between changes of the voters",
+		"view.Voters.Index > d.config || ", "", log + "a_voter_is_replaced", splitBrain},
+	{"a change begins only when the previous one is committed",
+		"isCommitted := logConfig == d.config", "isCommitted := true", log + "a_voter_is_replaced", splitBrain},
+	{"the leader waits again when a restart-hold ends",
+		" || longest < d.longest", "", log + "a_restart-hold_ends_between", splitBrain},
+	{"the leader's wait covers the provisional lease",
+		"max(l.Granted(), provisional.Lease)", "l.Granted()", log + "the_logs_are_replayed", splitBrain},
+	{"a new leader waits",
+		"d.term = term\n\td.since = now", "d.term = term", "ChangeDelayStartsOver", failed},
+	{"a node is not declared failed during its restart-hold",
+		"return found && now.Sub", "return false && found && now.Sub", log + "a_node_fails", splitBrain},
+
+	// Saved state.
+	{"saved grants count only for the immediate successor",
+		" && o.Opened+1 == next.Opened", "", "ImmediatePredecessor", failed},
+	{"saved state does not outlast a boot",
+		"case o.BootID != next.BootID:", "case false:", "ImmediatePredecessor", failed},
+	{"saved state does not outlast a suspension",
+		"case next.Suspended-o.Suspended > minSuspension:", "case false:", "ImmediatePredecessor", failed},
 }
 
 // Removing any one rule causes split brain, a permanent outage or another failure that a test detects.
@@ -141,9 +204,10 @@ func TestOmissionsAreCurrent(t *testing.T) {
 
 // checkIsDetected builds the package without the rule, and checks that the omission's test then fails as expected.
 func (o omission) checkIsDetected(t *testing.T) {
+	file, source := o.removeRule(t)
 	// A missing rule can cause several kinds of problem. Which of them random faults hit first depends on the random
 	// order in which Go iterates over maps.
-	run := exec.Command(build(t, o.file, o.removeRule(t)), "-test.run", o.test, "-test.failfast", "-everything",
+	run := exec.Command(build(t, file, source), "-test.run", o.test, "-test.failfast", "-everything",
 		"-clusters", "300", "-until", o.failure.String())
 	out, _ := run.CombinedOutput()
 	if !o.failure.Match(out) {
@@ -151,16 +215,27 @@ func (o omission) checkIsDetected(t *testing.T) {
 	}
 }
 
-// removeRule returns the source of the file without the rule.
-func (o omission) removeRule(t *testing.T) string {
-	source, err := os.ReadFile(o.file)
+// removeRule returns the file that has the rule, and its source without the rule.
+func (o omission) removeRule(t *testing.T) (file, source string) {
+	files, err := filepath.Glob("*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Count(string(source), o.old) != 1 {
-		t.Fatalf("the rule is not in %s as `%s`", o.file, o.old)
+	found := 0
+	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if count := strings.Count(string(text), o.old); count > 0 {
+			found += count
+			file, source = name, strings.Replace(string(text), o.old, o.new, 1)
+		}
 	}
-	return strings.Replace(string(source), o.old, o.new, 1)
+	if found != 1 {
+		t.Fatalf("the rule %q is in the source %d times as `%s`, want once", o.rule, found, o.old)
+	}
+	return file, source
 }
 
 // build compiles this package's tests with one file replaced by text.

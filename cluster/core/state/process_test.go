@@ -62,14 +62,14 @@ func longLease(node string, lease time.Duration) Command {
 // The leader must allow for an extended lease for as long as it may be in effect.
 func TestExtendedLeaseCounts(t *testing.T) {
 	s := stateAfter(t, append(bootstrapCommands(), longLease("a", 20*time.Second))...)
-	if got := s.MaxLeaseInUse(); got != 20*time.Second {
-		t.Fatalf("MaxLeaseInUse = %v, want 20s", got)
+	if got := s.LongestLease(0).Granted(); got != 20*time.Second {
+		t.Fatalf("the longest lease is %v, want 20s", got)
 	}
 	for name, end := range map[string]Command{
 		"ended": longLease("a", 0), "stopped": stopped("a"), "failed": failed("a"),
 	} {
 		next, result := s.Apply(s.Index+1, end)
-		if got := next.MaxLeaseInUse(); result.Err != nil || got != LAN.Lease {
+		if got := next.LongestLease(0).Granted(); result.Err != nil || got != LAN.Lease {
 			t.Errorf("%s: %v, %v", name, got, result.Err)
 		}
 	}
@@ -87,8 +87,8 @@ func TestExtendedLeaseRefused(t *testing.T) {
 		"negative":    {longLease("a", -1), ErrInvalid},
 	} {
 		next, result := s.Apply(s.Index+1, tt.cmd)
-		if !errors.Is(result.Err, tt.want) || next.MaxLeaseInUse() != LAN.Lease {
-			t.Errorf("%s: %v, leases up to %v; want %v", name, result.Err, next.MaxLeaseInUse(), tt.want)
+		if !errors.Is(result.Err, tt.want) || next.LongestLease(0).Granted() != LAN.Lease {
+			t.Errorf("%s: %v, leases up to %v; want %v", name, result.Err, next.LongestLease(0).Granted(), tt.want)
 		}
 	}
 }

@@ -123,24 +123,6 @@ func (s *State) AwaitsProfileConfirmation(n *Node) bool {
 	return s.MaxLease > s.Profile.Lease && (n.ProfileIndex != s.ProfileIndex || s.isProfileConfirmed())
 }
 
-// MaxLeaseInUse returns the longest lease that any node may be relying on: that of a profile or of a restart-hold.
-func (s *State) MaxLeaseInUse() time.Duration {
-	longest := s.MaxLease
-	for _, n := range s.Nodes {
-		longest = max(longest, n.ExtendedLease)
-	}
-	return longest
-}
-
-// MaxLeaseOf returns the longest lease that one node may be relying on: that of a profile or of its own restart-hold.
-// An unknown node has no restart-hold.
-func (s *State) MaxLeaseOf(node string) time.Duration {
-	if n := s.Nodes[node]; n != nil {
-		return max(s.MaxLease, n.ExtendedLease)
-	}
-	return s.MaxLease
-}
-
 // FailoverTime returns the time from a holder's last renewal until the voters grant its addresses to another node: the
 // lease, 1 % for clock drift, and the margin.
-func (p Profile) FailoverTime() time.Duration { return p.Lease + p.Lease/100 + p.Margin }
+func (p Profile) FailoverTime() time.Duration { return p.Timing().PromiseDuration(p.Lease) }

@@ -25,8 +25,8 @@ func TestMaxLeaseOutlastsProfileChange(t *testing.T) {
 	for _, p := range []Profile{WAN, Fast} {
 		s = mustApply(t, s, Command{SetProfile: new(p)})
 	}
-	if s.Profile != Fast || s.MaxLeaseInUse() != WAN.Lease {
-		t.Errorf("with profile %s: MaxLeaseInUse() = %v, want %v", s.Profile.Name, s.MaxLeaseInUse(), WAN.Lease)
+	if s.Profile != Fast || s.LongestLease(0).Granted() != WAN.Lease {
+		t.Errorf("with profile %s: the longest lease is %v, want %v", s.Profile.Name, s.LongestLease(0).Granted(), WAN.Lease)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"vipd/cluster/core"
-	"vipd/cluster/core/promise"
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
@@ -140,7 +140,7 @@ func (a *adversary) argument(ctx context.Context, m method, parameter reflect.Ty
 		return someOf(a.world.addresses())
 	case *[]vip.Address:
 		return a.addresses()
-	case *[]promise.Want:
+	case *[]lease.Want:
 		return a.wants()
 	case *state.Command:
 		return a.command()
@@ -183,11 +183,11 @@ func (a *adversary) addresses() []vip.Address {
 	return addresses
 }
 
-func (a *adversary) wants() []promise.Want {
-	wants := []promise.Want{}
+func (a *adversary) wants() []lease.Want {
+	wants := []lease.Want{}
 	for _, ip := range someOf(a.world.addresses()) {
-		rank := pick(promise.Chosen, promise.Chosen, promise.Chosen, promise.None, promise.Leave, 1, 2)
-		wants = append(wants, promise.Want{
+		rank := pick(lease.Chosen, lease.Chosen, lease.Chosen, lease.None, lease.Leave, 1, 2)
+		wants = append(wants, lease.Want{
 			Address: ip, Generation: a.number(), Rank: rank, Retain: rand.N(4) == 0, Yield: rand.N(4) == 0,
 		})
 	}

@@ -12,7 +12,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/core"
-	"vipd/cluster/core/promise"
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/script"
@@ -133,7 +133,7 @@ func puppets(w *World) map[string]core.Services {
 	var all sync.Map
 	w.HijackWith(func(ctx context.Context, s core.Services) {
 		for _, ip := range w.addresses() {
-			s.Lease.Claim([]promise.Want{{Address: ip, Rank: promise.None}})
+			s.Lease.Claim([]lease.Want{{Address: ip, Rank: lease.None}})
 		}
 		all.Store(s.Self.Node, s)
 		<-ctx.Done()
@@ -148,7 +148,7 @@ func puppets(w *World) map[string]core.Services {
 
 // take claims an address, and serves it if it is granted.
 func take(w *World, s core.Services, group int) {
-	s.Lease.Claim([]promise.Want{{Address: addressOf(group), Generation: 1000, Rank: promise.Chosen}})
+	s.Lease.Claim([]lease.Want{{Address: addressOf(group), Generation: 1000, Rank: lease.Chosen}})
 	w.Sleep(time.Second)
 	s.Server.Serve([]vip.Address{{Prefix: prefix(group), Interface: "eth0"}})
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
+	"vipd/cluster/explain"
 )
 
 // Explainer adds to the history why other nodes have taken groups over from this one. They know only that its lease
@@ -16,7 +16,7 @@ type Explainer struct {
 	Self   state.Identity
 	Health *health.Store
 	// LastLoss returns this node's current or most recent loss of quorum.
-	LastLoss func() lease.QuorumLoss
+	LastLoss func() explain.QuorumLoss
 
 	explained *state.State // the last state whose history needed no explanation from this node
 }
@@ -39,7 +39,7 @@ func (e *Explainer) Due(view *state.State) *state.Command {
 
 // explanation returns why other nodes have recently taken over groups from this one. It returns the zero Reason while the
 // node has no quorum, because the cause is not certain until then.
-func explanation(cluster health.Cluster, loss lease.QuorumLoss) state.Reason {
+func explanation(cluster health.Cluster, loss explain.QuorumLoss) state.Reason {
 	own := cluster.Own()
 	justFailed := slices.IndexFunc(own.Untested, func(group string) bool {
 		a := cluster.State.Assignments[group]

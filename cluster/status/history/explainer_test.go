@@ -3,8 +3,8 @@ package history
 import (
 	"testing"
 
-	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
+	"vipd/cluster/explain"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
 )
@@ -13,8 +13,8 @@ import (
 func TestExplanation(t *testing.T) {
 	cluster := parttest.Store(clustertest.ClusterOf(t, "a", "b")).Cluster()
 	stalled := state.Reason{Cause: state.DaemonStalled, Node: "a"}
-	clustertest.Diff(t, "without a quorum", state.Reason{}, explanation(cluster, lease.QuorumLoss{Why: stalled, Since: 1}))
-	ended := lease.QuorumLoss{Why: stalled, Since: 1, Until: cluster.Now}
+	clustertest.Diff(t, "without a quorum", state.Reason{}, explanation(cluster, explain.QuorumLoss{Why: stalled, Since: 1}))
+	ended := explain.QuorumLoss{Why: stalled, Since: 1, Until: cluster.Now}
 	clustertest.Diff(t, "with a quorum again", stalled, explanation(cluster, ended))
-	clustertest.Diff(t, "without a loss of quorum", state.NodeUnhealthy, explanation(cluster, lease.QuorumLoss{}).Cause)
+	clustertest.Diff(t, "without a loss of quorum", state.NodeUnhealthy, explanation(cluster, explain.QuorumLoss{}).Cause)
 }

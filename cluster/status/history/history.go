@@ -11,31 +11,26 @@ import (
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
+	"vipd/cluster/explain"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/cluster/status"
 )
-
-// Lease is the part of [lease.Manager] that this package reads.
-type Lease interface {
-	Status() lease.Status
-	Changes() *loop.Topic
-}
 
 // Options configure a [History].
 type Options struct {
 	Self     state.Identity
 	Replica  consensus.Replica
 	Proposer consensus.Proposer
-	Lease    Lease
-	Gate     *lease.Gate
+	Losses   *explain.Tracker
 	Clock    platform.Clock
 	Log      *slog.Logger
 	Health   *health.Store
 	// Snapshot returns the input of a snapshot.
 	Snapshot func() status.Input
+	// LeaseChanged and GateChanged are the topics of [lease.Lease] and [lease.Gate].
+	LeaseChanged, GateChanged *loop.Topic
 	// ActiveChanged is notified when the groups that this node serves have changed.
 	ActiveChanged *loop.Topic
 }
@@ -52,12 +47,11 @@ type History struct {
 // New returns a History that records nothing before Run.
 func New(o Options) *History {
 	node := o.Self.Node
-	lastLoss := func() lease.QuorumLoss { return o.Lease.Status().LastLoss }
 	outages := NewOutages(OutagesOptions{
-		Node: node, Clock: o.Clock, Snapshot: o.Snapshot, LastLoss: lastLoss, LastLapse: o.Gate.LastLapse,
-		Triggers: []*loop.Topic{o.Health.Changed.Later(), o.ActiveChanged.Later(), o.Gate.Changed.Later()},
+		Node: node, Clock: o.Clock, Snapshot: o.Snapshot, LastLoss: o.Losses.LastLoss, LastLapse: o.Losses.LastLapse,
+		Triggers: []*loop.Topic{o.Health.Changed.Later(), o.ActiveChanged.Later(), o.GateChanged.Later(), o.Losses.Lapsed.Later()},
 	})
-	explainer := &Explainer{Self: o.Self, Health: o.Health, LastLoss: lastLoss}
+	explainer := &Explainer{Self: o.Self, Health: o.Health, LastLoss: o.Losses.LastLoss}
 	return &History{
 		Recorder: NewRecorder(RecorderOptions{
 			Node:     node,
@@ -75,7 +69,7 @@ func New(o Options) *History {
 			Replica:  o.Replica,
 			Proposer: o.Proposer,
 			Due:      explainer.Due,
-			Triggers: []*loop.Topic{o.Lease.Changes()},
+			Triggers: []*loop.Topic{o.LeaseChanged},
 		}),
 	}
 }

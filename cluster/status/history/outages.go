@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
+	"vipd/cluster/explain"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/cluster/status"
@@ -27,9 +27,9 @@ type OutagesOptions struct {
 	// Snapshot returns the input of a snapshot.
 	Snapshot func() status.Input
 	// LastLoss returns this node's latest loss of its lease.
-	LastLoss func() lease.QuorumLoss
+	LastLoss func() explain.QuorumLoss
 	// LastLapse returns when the fence last closed before a late renewal.
-	LastLapse func() lease.Lapse
+	LastLapse func() explain.Lapse
 	// Triggers are notified when the state of a group may have changed.
 	Triggers []*loop.Topic
 }
@@ -47,7 +47,7 @@ type Outages struct {
 	firstSampledAt uptime.Instant
 	sampledAt      uptime.Instant
 	seenLoss       uptime.Instant // the start of the latest loss of the lease at that time
-	seenLapse      lease.Lapse
+	seenLapse      explain.Lapse
 	groups         map[string]*timeline
 	finished       []outage
 }
@@ -69,7 +69,7 @@ func (o *Outages) Run(ctx context.Context) error {
 	return nil
 }
 
-func (o *Outages) sample(in status.Input, loss lease.QuorumLoss, lapse lease.Lapse, now uptime.Instant) {
+func (o *Outages) sample(in status.Input, loss explain.QuorumLoss, lapse explain.Lapse, now uptime.Instant) {
 	view := in.State
 	if self := view.Nodes[o.opts.Node]; self == nil || self.IsWitness() {
 		return

@@ -12,8 +12,8 @@ import (
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/serving"
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
+	"vipd/cluster/explain"
 	"vipd/cluster/loop"
 	"vipd/cluster/uptime"
 )
@@ -205,7 +205,7 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 	}
 	active.At = wallClock(ended.endedAt, cluster.Now)
 	if ended.wasMissed {
-		t.After = lease.QuorumLoss{} // Another node served the group during that loss.
+		t.After = explain.QuorumLoss{} // Another node served the group during that loss.
 	}
 	if t.At != 0 || !ended.heldHere { // Otherwise the group came earlier, and that move has an event of its own.
 		active.From = cmp.Or(t.From, ended.after.holder)

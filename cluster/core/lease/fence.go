@@ -1,0 +1,159 @@
+package lease
+
+import (
+	"log/slog"
+	"net/netip"
+
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+	"vipd/cluster/uptime"
+	hostclock "vipd/vip/clock"
+)
+
+// FenceOptions configure the [Fence] of a [Gate].
+type FenceOptions struct {
+	Kernel platform.Fence
+	// Alarm removes the addresses from the host; see [platform.Alarms].
+	Alarm    platform.Alarm
+	Clock    platform.Clock
+	Log      *slog.Logger
+	Observer Observer
+}
+
+// Fence controls the kernel's packet filter for virtual IPs. An address passes only if the [Gate] permits it and the caller of
+// [Fence.Pass] wants it, so the host never serves a released address, however late either of them acts.
+//
+// The kernel has a set of passing addresses and one deadline for all of them. The Fence maintains this invariant: the deadline is
+// never later than the permission of any address that may be in the set. It sets the alarm to the same deadline.
+//
+// Moving the deadline is fast. Changing the set takes an nftables transaction, which may block for seconds while another program
+// loads a firewall. Nothing in this file waits for one; fence_transactions.go has the methods that do. All methods are safe for
+// concurrent use.
+type Fence struct {
+	options FenceOptions
+	changed *loop.Topic
+	// blocked is notified when addresses have left the set or the fence was shut, so that the Server can remove them from the host.
+	blocked loop.Topic
+
+	transaction loop.Mutex // serializes changes to the set; taken before mu
+
+	mu          loop.Mutex // guards the following fields; never held during a transaction
+	set         fenceSet
+	timer       fenceTimer
+	alarmAt     uptime.Instant // when the alarm may ring
+	isRestoring bool           // the fence is being recreated, and some addresses pass without being guarded
+}
+
+func newFence(o FenceOptions, changed *loop.Topic) *Fence {
+	f := &Fence{options: o, changed: changed, set: newFenceSet()}
+	f.timer = fenceTimer{kernel: o.Kernel, clock: o.Clock, log: o.Log, changed: changed, blocked: &f.blocked}
+	return f
+}
+
+// The Gate's permissions.
+
+func (f *Fence) permit(ips []netip.Addr) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.set.permit(ips)
+}
+
+func (f *Fence) forbid(ips []netip.Addr) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, ip := range ips {
+		delete(f.set.permitted, ip)
+	}
+	f.revokeForbidden()
+}
+
+// permitOnly replaces all permissions, and reports whether addresses have to be blocked.
+func (f *Fence) permitOnly(ips []netip.Addr, until uptime.Instant) (mustBlock bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.set.permitted = setOf(ips)
+	f.revokeForbidden()
+	f.set.permittedUntil = until
+	f.arm()
+	return len(f.set.revoked) > 0
+}
+
+// revokeForbidden does nothing with `fence: none`, where nothing can be blocked. The caller holds mu.
+func (f *Fence) revokeForbidden() {
+	if f.Enforced() {
+		f.set.revokeForbidden()
+	}
+}
+
+func (f *Fence) setDeadline(at uptime.Instant) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.set.permittedUntil = at
+	f.arm()
+}
+
+// extendRevoked updates how long the voters still grant each address that waits to be blocked. It keeps one stuck
+// transaction from closing the fence for all other addresses.
+func (f *Fence) extendRevoked(grantedUntil func(netip.Addr) uptime.Instant) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for ip, until := range f.set.revoked {
+		f.set.revoked[ip] = max(until, grantedUntil(ip))
+	}
+}
+
+// shut withdraws all permissions.
+func (f *Fence) shut() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	clear(f.set.permitted)
+	f.set.permittedUntil = 0
+	f.arm()
+	f.blocked.Notify() // arm sends no notification if the fence was already shut or broken.
+}
+
+// adopt records that the fence is open for ips already.
+func (f *Fence) adopt(ips []netip.Addr, deadline uptime.Instant) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.set.permit(ips)
+	f.set.add(ips)
+	f.set.permittedUntil = deadline
+	f.setAlarm(deadline)
+	f.timer.markOpened(deadline)
+}
+
+// The deadline.
+
+// arm restores the invariant after a change of the set or the permissions. Reopening a fence takes a transaction, so that is left to
+// Pass. The caller holds mu.
+func (f *Fence) arm() {
+	deadline := f.set.deadline()
+	if deadline != 0 {
+		f.setAlarm(deadline)
+	}
+	f.timer.moveTo(deadline)
+	if f.timer.phase != fenceOpen && deadline != 0 && len(f.set.passing) > 0 {
+		f.changed.Notify()
+	}
+}
+
+// refresh restarts the kernel's timeouts for an unchanged deadline.
+func (f *Fence) refresh() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if deadline := f.set.deadline(); deadline != 0 {
+		f.setAlarm(deadline)
+		if f.timer.phase == fenceOpen {
+			f.timer.extend(deadline)
+		}
+	}
+}
+
+// setAlarm needs mu.
+func (f *Fence) setAlarm(deadline uptime.Instant) {
+	now := f.options.Clock.Now()
+	f.options.Observer.FenceArmed(now, deadline, f.timer.phase == fenceOpen && len(f.set.passing) > 0 && f.Enforced())
+	f.alarmAt = now.Add(hostclock.TimeoutWithin(deadline.Sub(now)))
+	setAlarm(f.options.Alarm, deadline, f.options.Log)
+}

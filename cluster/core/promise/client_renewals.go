@@ -1,0 +1,111 @@
+package promise
+
+import (
+	"time"
+
+	"vipd/cluster/uptime"
+)
+
+// sendRequests returns the requests that are due.
+func (c *Client) sendRequests(now uptime.Instant) []ClientAction {
+	// A client without a lease releases everything and claims nothing. The voters may still hear it, and it could
+	// otherwise keep another client from a quorum without ever reaching one itself.
+	hasLease := c.deadline != 0 || now.Before(c.LeaseExpiry())
+	if c.hasLease && !hasLease {
+		c.abandonSessions()
+	}
+	toAll := c.renewNow || hasLease != c.hasLease || !now.Before(c.nextRenewal())
+	c.hasLease = hasLease
+	c.renewNow = false
+	if toAll {
+		c.roundSentAt = now
+		c.round = c.lastRequest + 1
+	}
+
+	var actions []ClientAction
+	for _, voter := range c.voters.Names {
+		p := c.peers[voter]
+		// A request without a session releases everything, so it must wait until revoked addresses are removed.
+		mustWait := c.removing && p.session == 0
+		if mustWait || (!toAll && !p.renewNow) {
+			continue
+		}
+		if len(actions) == 0 {
+			c.lastRequest++
+		}
+		p.renewNow = false
+		actions = append(actions, SendRequest{To: voter, Request: c.requestTo(now, p)})
+	}
+	return actions
+}
+
+// requestTo returns the next request of a session. It names the end of the lease, which therefore counts from now, however late the
+// response arrives.
+func (c *Client) requestTo(now uptime.Instant, p *peer) RenewRequest {
+	request := RenewRequest{
+		LeaseID:     c.id,
+		Session:     p.session,
+		Number:      c.lastRequest,
+		Lease:       c.timing.Lease,
+		Expiry:      now.Add(c.timing.Lease),
+		ConfigIndex: c.voters.Index,
+		GrantsAcked: p.grantsAcked,
+	}
+	if c.hasLease {
+		request.Claims = c.claims.after(p.claimsAcked)
+		// The predecessor is declared dead only with the last claim, or successors would get its addresses.
+		if max(p.claimsAcked, request.Claims.Upto) == c.claims.last {
+			request.Previous = c.previous
+		}
+	}
+	return request
+}
+
+// setTiming renews at once, so that the voters learn of another lease.
+func (c *Client) setTiming(timing Timing) {
+	if timing != c.timing {
+		c.timing = timing
+		c.headStart = min(c.headStart, c.headStartFor(timing.Lease))
+		c.renewNow = true
+	}
+}
+
+// nextRenewal returns when the next request to all voters is due.
+func (c *Client) nextRenewal() uptime.Instant {
+	if len(c.peers) == 0 {
+		return uptime.Never
+	}
+	wait := c.timing.Renew
+	needsNewVoter := c.deadline != 0 && c.LeaseExpiry() == 0
+	switch {
+	case needsNewVoter:
+		// The held addresses depend on the grants of the former voters. A new voter ignores requests until the change is in
+		// its log, so the first request is often lost, and the voter then needs two round trips to grant anything.
+		wait = max(wait/8, time.Millisecond)
+	case !c.isQuorum(func(p *peer) bool { return p.number >= c.round }):
+		wait /= 2 // retry early, so that a lost datagram costs little
+	}
+	// Retries speed up as the lease runs out. This also covers a lease that the voters have shortened.
+	expiry := c.LeaseExpiry()
+	if c.deadline != 0 {
+		expiry = min(expiry, c.deadline) // The voters that grant the addresses may not be those that respond best.
+	}
+	if left := expiry.Sub(c.roundSentAt); left > 0 {
+		wait = min(wait, max(left*2/5, time.Millisecond))
+	}
+	return c.roundSentAt.Add(wait)
+}
+
+// AwaitsGrants reports whether a voter that still responds may have more grants for the client, and no quorum has sent all
+// its grants.
+func (c *Client) AwaitsGrants(now uptime.Instant) bool {
+	if c.isQuorum(func(p *peer) bool { return p.number >= c.round && !p.hasMoreGrants }) {
+		return false
+	}
+	for _, p := range c.peers {
+		if p.hasMoreGrants && now.Before(p.expiry) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,191 @@
+package promise
+
+import (
+	"time"
+
+	"vipd/cluster/uptime"
+)
+
+// This file has every rule about the longest lease that may be in use. Two waits depend on it: that of a voter that has forgotten
+// its grants, and that of the leader between two changes of the voters. Each record of it rises before a longer lease is used, and
+// falls only when none is left.
+
+// provisional is the timing of a client until its process has replayed the log. All versions in a cluster rely on it.
+var provisional = Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: 10 * time.Millisecond}
+
+// LongestLease has the records of the longest lease, as one node knows them.
+type LongestLease struct {
+	// Profiles is the longest lease of any profile that a node may still use. The log lowers it when all nodes have confirmed
+	// a shorter profile.
+	Profiles time.Duration
+	// Extensions has the restart-holds in the log, by node.
+	Extensions map[string]Extension
+	// Disk is the longest lease that this node's voter grants, according to its disk. Unlike the log, that needs no quorum to
+	// be up to date. But a disk can be rolled back.
+	Disk time.Duration
+}
+
+// Extension is the permission to request a longer lease during a restart-hold.
+type Extension struct {
+	Lease time.Duration
+	Index uint64 // of its log entry, which tells two restart-holds apart
+}
+
+// of returns the longest lease that the log permits a node.
+func (l LongestLease) of(node string) time.Duration { return max(l.Profiles, l.Extensions[node].Lease) }
+
+// inLog returns the longest lease that the log permits any node.
+func (l LongestLease) inLog() time.Duration {
+	longest := l.Profiles
+	for _, extension := range l.Extensions {
+		longest = max(longest, extension.Lease)
+	}
+	return longest
+}
+
+// Granted returns the longest lease that this node's voter may have granted.
+func (l LongestLease) Granted() time.Duration { return max(l.inLog(), l.Disk) }
+
+// InUse returns the longest lease that any node may rely on. The log does not record that of a process that is still replaying it.
+func (l LongestLease) InUse() time.Duration { return max(l.Granted(), provisional.Lease) }
+
+// What a client requests.
+
+// ProvisionalTiming returns the timing of a client until its process has replayed the log. disk is [LongestLease.Disk], or 0 on a
+// new node. A shorter lease on the disk takes precedence, so that failovers stay fast.
+func ProvisionalTiming(disk time.Duration) Timing {
+	timing := provisional
+	if disk != 0 {
+		timing.Lease = min(timing.Lease, disk)
+	}
+	return timing
+}
+
+// extensionStep is the granularity of an extended lease. Each change of the lease makes the client renew at once.
+const extensionStep = 100 * time.Millisecond
+
+// extend returns the timing of a node that wants its lease to last for the given time. The log has to permit that first.
+func (l LongestLease) extend(node string, timing Timing, wanted time.Duration) Timing {
+	if wanted <= l.Extensions[node].Lease {
+		timing.Lease = max(timing.Lease, wanted.Truncate(extensionStep))
+	}
+	return timing
+}
+
+// What a voter grants.
+
+// limit shortens a request to the lease that the log permits its node. A node whose disk was rolled back may request the lease
+// of a profile from long ago.
+func (l LongestLease) limit(r Renewal) RenewRequest {
+	if excess := r.Request.Lease - l.of(r.Node); excess > 0 {
+		r.Request.Lease -= excess
+		r.Request.Expiry = r.Request.Expiry.Add(-excess)
+	}
+	return r.Request
+}
+
+// adjustMaxLease keeps the longest lease on the disk up to date, because the voter waits that long after a reboot. The
+// value rises before a longer lease is granted, and falls when no grant outlasts one of the new length.
+func (v *Voter) adjustMaxLease(now uptime.Instant) []VoterAction {
+	needed := v.timing.Lease
+	for _, s := range v.sessions {
+		needed = max(needed, s.lease)
+	}
+	if v.timing.Lease == 0 || v.storing || needed == v.maxLease {
+		return nil
+	}
+	if needed < v.maxLease {
+		if !v.mayLowerMaxLease(now, needed) {
+			return nil
+		}
+		// The disk may have the new value at any moment, so it applies from now on.
+		v.maxLease = needed
+		v.unsaved = true
+	}
+	v.storing = true
+	return []VoterAction{StoreMaxLease{Lease: needed}}
+}
+
+func (v *Voter) mayLowerMaxLease(now uptime.Instant, lease time.Duration) bool {
+	if lease > v.timing.Lease {
+		return false // an extended lease shrinks with every renewal, which is not worth a write each time
+	}
+	if v.InStartupWait() {
+		return false // forgotten grants may last longer
+	}
+	covered := now.Add(v.timing.PromiseDuration(lease))
+	for _, s := range v.sessions {
+		if s.expiry.After(covered) {
+			return false
+		}
+	}
+	return true
+}
+
+// confirmMaxLease lets the voter grant a lease that its disk now records.
+func (v *Voter) confirmMaxLease(lease time.Duration) {
+	v.unsaved = v.unsaved || lease > v.maxLease
+	v.maxLease = max(v.maxLease, lease)
+	v.storing = false
+}
+
+// What a node tells the log about its own lease.
+
+// Length compares a node's lease with the log's records.
+type Length int
+
+// The values of Length.
+const (
+	// Ordinary means that nothing granted to the node outlasts the profile's lease. Only then may the node end its restart-hold
+	// in the log, or confirm a shorter profile.
+	Ordinary Length = iota
+	// Recorded means that the lease is longer or about to be, and the log knows that.
+	Recorded
+	// Unrecorded means that the node has to correct the log. That happens if the end of one restart-hold was committed after the
+	// start of the next, or if the provisional lease is longer than the profile's.
+	Unrecorded
+)
+
+// Compare classifies a node's lease. granted is how much longer any voter's grant to it lasts, and isExtending is true while it
+// wants a restart-hold.
+func (l LongestLease) Compare(node string, profile Timing, granted time.Duration, isExtending bool) Length {
+	switch {
+	case granted > l.of(node):
+		return Unrecorded
+	case granted > profile.Lease || isExtending:
+		return Recorded
+	}
+	return Ordinary
+}
+
+// When the log may forget a restart-hold without the word of its node.
+
+// RunningExtensions tells the leader whether an extended lease may still be running. Declaring a node failed erases its
+// restart-hold from the log, so that has to wait. The zero value is ready to use.
+type RunningExtensions struct{ byNode map[string]runningExtension }
+
+type runningExtension struct {
+	Extension
+	seenAt uptime.Instant // The lease ends at most its length after this.
+}
+
+// Follow notes when this process first saw each restart-hold.
+func (e *RunningExtensions) Follow(now uptime.Instant, view View) {
+	known := e.byNode
+	e.byNode = map[string]runningExtension{}
+	for node, extension := range view.Longest.Extensions {
+		e.byNode[node] = runningExtension{Extension: extension, seenAt: now}
+		if known[node].Extension == extension {
+			e.byNode[node] = known[node]
+		}
+	}
+}
+
+// Suspended makes the next call of Follow start over, because the clock no longer tells how much time has passed.
+func (e *RunningExtensions) Suspended() { e.byNode = nil }
+
+// Has reports whether a node's extended lease may still be running. view is the last argument of Follow.
+func (e *RunningExtensions) Has(now uptime.Instant, view View, node string) bool {
+	extension, found := e.byNode[node]
+	return found && now.Sub(extension.seenAt) < view.Timing.PromiseDuration(extension.Lease)
+}

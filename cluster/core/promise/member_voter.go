@@ -1,0 +1,191 @@
+package promise
+
+import (
+	"time"
+
+	"vipd/cluster/uptime"
+)
+
+// Registration says how a process stands in the log.
+type Registration int
+
+// The values of Registration, in the order in which a process can have them.
+const (
+	Unregistered Registration = iota
+	Registered                // the log has named this process as the node's daemon
+	Replaced                  // it has named another one since
+)
+
+// MemberVoterEvent is an input of [MemberVoter.Step].
+type MemberVoterEvent interface{ memberVoterEvent() }
+
+// Renewals are the requests that have arrived together, with what the node knows at that moment.
+type Renewals struct {
+	List []Renewal
+	// LogConfig is as in [LogConfigured].
+	LogConfig uint64
+	// MayPromise is false if the node's disk is damaged or was rolled back. It might then revive an old set of voters.
+	MayPromise bool
+	// OwnClientFirst is for how long another node's renewals are ignored when they begin. It is 0 unless this host serves addresses
+	// without a lease, which its own client should then acquire. It is finite because two such hosts need each other for a quorum.
+	OwnClientFirst time.Duration
+}
+
+// SaveFailed says that a [Save] could neither store the state nor erase it. The next process would trust an outdated state.
+type SaveFailed struct{}
+
+func (Tick) memberVoterEvent()           {}
+func (Suspended) memberVoterEvent()      {}
+func (View) memberVoterEvent()           {}
+func (Renewals) memberVoterEvent()       {}
+func (MaxLeaseStored) memberVoterEvent() {}
+func (SaveFailed) memberVoterEvent()     {}
+
+// MemberRenewed says that a renewal of a member has arrived, whether or not it is granted.
+type MemberRenewed struct {
+	Node    string
+	LeaseID LeaseID
+	Lease   time.Duration // as requested
+}
+
+func (MemberRenewed) voterAction() {}
+
+// MemberVoter is a [Voter] that follows the Raft log. It decides when a process may grant anything, to whom, and for how long.
+//
+//	                   a view names this process:                   a view names another process
+//	no saved state     start a Voter, with its wait
+//	------> Unregistered ----------------------------> Registered ------------------------------> Replaced
+//	        grants nothing                             grants                                     grants nothing
+//
+// A process that has its predecessor's saved state has forgotten nothing, so it also grants while it is unregistered.
+type MemberVoter struct {
+	name         string
+	seed         uint64
+	registration Registration
+	voter        *Voter         // nil while the process does not know how long to wait
+	forgotAt     uptime.Instant // when the process lost track of earlier grants
+	view         View
+	isCurrent    bool // some view has been current
+	renewing     map[string]renewing
+}
+
+// renewing is a period in which a node has renewed without a gap of more than a lease.
+type renewing struct{ since, until uptime.Instant }
+
+// NewMemberVoter returns the voter of a process that has started now. saved is the state of a predecessor that
+// [Origin.Precedes] this process, or nil. seed is as for [NewVoter].
+func NewMemberVoter(name string, now uptime.Instant, seed uint64, saved *VoterState) *MemberVoter {
+	m := &MemberVoter{name: name, seed: seed, forgotAt: now, renewing: map[string]renewing{}}
+	if saved != nil {
+		m.voter = ResumeVoter(name, now, *saved)
+	}
+	return m
+}
+
+// Step handles an event and returns the actions to perform, in order. now must never decrease.
+func (m *MemberVoter) Step(now uptime.Instant, event MemberVoterEvent) []VoterAction {
+	switch event := event.(type) {
+	case View:
+		return m.follow(now, event)
+	case Renewals:
+		return m.handleRenewals(now, event)
+	case Tick:
+		return m.stepVoter(now, event)
+	case MaxLeaseStored:
+		return m.stepVoter(now, event)
+	case Suspended:
+		m.forgotAt = now
+		return m.stepVoter(now, event)
+	case SaveFailed:
+		m.forgotAt = now
+		m.seed = m.voter.lastSession
+		m.voter = nil
+	}
+	return nil
+}
+
+func (m *MemberVoter) stepVoter(now uptime.Instant, event VoterEvent) []VoterAction {
+	if m.voter == nil {
+		return nil
+	}
+	return m.voter.Step(now, event)
+}
+
+// follow starts the Voter when that is safe, and gives it the voters and the timing of a view.
+func (m *MemberVoter) follow(now uptime.Instant, view View) []VoterAction {
+	m.view = view
+	m.isCurrent = m.isCurrent || view.isCurrent()
+	switch {
+	case m.registration == Unregistered && view.Process == OwnProcess:
+		m.registration = Registered
+	case m.registration == Registered && view.Process == OtherProcess:
+		m.registration = Replaced // Two voters with one name could grant an address twice.
+	}
+
+	// A new Voter has to know the longest lease and the current voters. This node's disk may have been rolled back and know
+	// neither, but a view that names this process was committed after it started.
+	if m.voter == nil && m.registration != Unregistered {
+		m.voter = NewVoter(m.name, m.forgotAt, m.seed, view.Timing, view.Longest.Granted())
+	}
+	if !m.isCurrent {
+		return m.stepVoter(now, view.Voters)
+	}
+	return m.stepVoter(now, Batch[VoterEvent]{TimingChanged{view.Timing}, view.Voters})
+}
+
+// handleRenewals passes the admissible requests to the Voter, all in one step. During a burst of changes, a step for each would
+// be slow enough to let leases expire.
+func (m *MemberVoter) handleRenewals(now uptime.Instant, renewals Renewals) (actions []VoterAction) {
+	var requests Batch[VoterEvent]
+	for _, r := range renewals.List {
+		if !m.isMember(r.Node) {
+			continue // The lease of a removed node must expire even if that node never learns of its removal.
+		}
+		actions = append(actions, MemberRenewed{Node: r.Node, LeaseID: r.Request.LeaseID, Lease: r.Request.Lease})
+		renewingFor := m.noteRenewal(now, r.Node)
+		if r.Node != m.name && renewals.OwnClientFirst != 0 && renewingFor <= renewals.OwnClientFirst {
+			continue
+		}
+		if m.isCurrent {
+			r.Request = m.view.Longest.limit(r)
+		}
+		requests = append(requests, r.Request)
+	}
+	if len(requests) == 0 || m.registration == Replaced || !renewals.MayPromise {
+		return actions
+	}
+	return append(actions, m.stepVoter(now, Batch[VoterEvent]{LogConfigured{renewals.LogConfig}, requests})...)
+}
+
+// isMember reports whether a node may renew. Until the log has been replayed, a stranger may have joined in the rest of it.
+func (m *MemberVoter) isMember(node string) bool {
+	membership := m.view.Members[node]
+	return membership == Member || (membership == Stranger && !m.isCurrent)
+}
+
+// noteRenewal returns for how long a node has been renewing.
+func (m *MemberVoter) noteRenewal(now uptime.Instant, node string) time.Duration {
+	period := m.renewing[node]
+	if now.Sub(period.until) > m.view.Timing.Lease {
+		period.since = now
+	}
+	period.until = now
+	m.renewing[node] = period
+	return now.Sub(period.since)
+}
+
+// Deadline returns when the next [Tick] is due, or [uptime.Never].
+func (m *MemberVoter) Deadline() uptime.Instant {
+	if m.voter != nil {
+		if at, ok := m.voter.Deadline(); ok {
+			return at
+		}
+	}
+	return uptime.Never
+}
+
+// Registration returns how this process stands in the log.
+func (m *MemberVoter) Registration() Registration { return m.registration }
+
+// Voter returns the Voter, or nil if there is none yet. The caller may only read it.
+func (m *MemberVoter) Voter() *Voter { return m.voter }
