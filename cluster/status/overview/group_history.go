@@ -112,7 +112,11 @@ func newReplay(status api.GroupStatus, events []*state.Event, from time.Time) *r
 			first.From = status.Since
 		}
 	case events[0].Kind == state.EventActive:
+		// A node can serve in the fallback before the log names it. The first move then says whom it has replaced.
 		first.Node = events[0].Node
+		if i := slices.IndexFunc(events, func(e *state.Event) bool { return e.Kind == state.EventHolder }); i >= 0 {
+			first.Node = cmp.Or(events[i].From, first.Node)
+		}
 	default:
 		first.Node = events[0].From
 	}

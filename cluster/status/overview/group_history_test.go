@@ -116,6 +116,11 @@ func TestGroupHistories(t *testing.T) {
 			want:   []string{"a 0-400", "a 500-2000", "b 3000-4998", "a 5000-9000", "down 400-500", "down 2000-3000", "down 4998-5000"},
 		},
 		{
+			name:   "served in the fallback before it was assigned",
+			events: []*state.Event{moved(5000, "a", "b", 5002, 2), restored(3000, "b", 1000)},
+			want:   []string{"a 0-2000", "b 3000-5000", "b 5002-9000", "down 2000-3000", "down 5000-5002"},
+		},
+		{
 			name:   "two losses of quorum",
 			events: []*state.Event{restored(5000, "b", 2000), restored(8000, "b", 1000)},
 			want:   []string{"b 0-3000", "b 5000-7000", "b 8000-9000", "down 3000-5000", "down 7000-8000"},
