@@ -363,7 +363,7 @@ var table = []Definition{
 		Code: TCPBlocked, Severity: Warning,
 		Message: "{node} cannot open a TCP connection",
 		Remedy: "Raft needs TCP to elect a leader. Allow the cluster port; `vipctl doctor` on both hosts looks " +
-			"for the cause.",
+			"for the cause. If the warning comes and goes, look for a cable that loses frames.",
 	},
 	{
 		Code: WitnessSlow, Severity: Warning,
