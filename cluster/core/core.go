@@ -296,7 +296,7 @@ func (c *Core) Run(ctx context.Context) error {
 		// The log.
 		c.leadership.Run, c.configuration.Run, c.watchDisk, c.rememberSpec, c.verifier.Run, c.signIfUnsigned,
 		// The lease.
-		c.manager.Run, c.registrar.Run, c.server.Run, c.announcer.Run, c.watchFence, c.host.StoreGuard,
+		c.manager.Run, c.registrar.Run, c.server.Run, c.announcer.Run, c.watchFence, c.host.GuardFile.Run,
 	)
 }
 

@@ -175,7 +175,7 @@ func (c *Core) Services() Services {
 	return Services{
 		Self:            c.Self,
 		ClusterID:       c.Identity.ClusterID,
-		Inherited:       c.host.Guard().Addresses,
+		Inherited:       c.host.GuardFile.Get().Addresses,
 		Adopted:         c.RestartHold.Adopted != nil,
 		Raft:            c.Raft,
 		Log:             advisoryLog{c.Proposer},

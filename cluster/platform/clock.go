@@ -75,6 +75,9 @@ type Suspensions struct {
 // SuspensionsOf starts detecting suspends with the given clock.
 func SuspensionsOf(c Clock) *Suspensions { return &Suspensions{c, c.Suspended()} }
 
+// Total returns how long the host had been suspended at the last call of Since.
+func (s *Suspensions) Total() time.Duration { return s.total }
+
 // Since returns how long the host was suspended since the previous call, or zero.
 func (s *Suspensions) Since() time.Duration {
 	before := s.total

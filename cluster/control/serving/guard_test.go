@@ -17,14 +17,14 @@ func TestGuardsTheSpecification(t *testing.T) {
 	s.step()
 	clustertest.Diff(t, "without a grant", map[string]bool{"10.0.0.1": false, "10.0.0.2": false}, s.fence.state())
 	clustertest.Diff(t, "saved for the next start", []netip.Addr{firstIP, secondIP},
-		s.leaseHost.Guard().Addresses)
+		s.leaseHost.GuardFile.Get().Addresses)
 	clustertest.Diff(t, "guarded index", s.raft.View().SpecIndex, s.server.GuardedIndex())
 
 	s.move("web", "a")
 	s.specify(web)
 	s.step()
 	clustertest.Diff(t, "after db was deleted", map[string]bool{"10.0.0.1": true}, s.fence.state())
-	clustertest.Diff(t, "saved for the next start", []netip.Addr{firstIP}, s.leaseHost.Guard().Addresses)
+	clustertest.Diff(t, "saved for the next start", []netip.Addr{firstIP}, s.leaseHost.GuardFile.Get().Addresses)
 }
 
 func TestDeletedAddressIsGuardedUntilItIsRemoved(t *testing.T) {

@@ -209,7 +209,7 @@ func (n *testNode) launch(adopted *Adopted) {
 }
 
 // awaitDisk waits for the writes in the background, each of which ends with a step.
-func (n *testNode) awaitDisk() { n.Voter.disk.writers.Wait() }
+func (n *testNode) awaitDisk() { n.Voter.awaitDisk() }
 
 // restart starts a new process, which first removes what the previous one left.
 func (n *testNode) restart() {

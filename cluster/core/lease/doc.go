@@ -32,7 +32,7 @@
 //	 875 ms  At the latest, A's kernel closes the fence. It is armed early because kernel timers may run slow.
 //	1020 ms  The timers of B and C fire (Manager.tick). Each voter ends A's session, grants X to the first claimant in
 //	         line, which is B, and sends B a response that says so.
-//	1021 ms  B has grants from a quorum. Its client acquires X (Lease.perform), and the Gate wakes package serving.
+//	1021 ms  B has grants from a quorum. Its client acquires X (Lease.performOnce), and the Gate wakes package serving.
 //	         At its request, the Server passes X through the fence, adds it to the interface and announces it.
 //
 // Only afterwards does B record the takeover in the Raft log. Nothing waits for that.

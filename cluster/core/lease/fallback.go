@@ -4,13 +4,13 @@ import (
 	"net/netip"
 	"time"
 
+	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/platform"
 )
 
-// FallbackDelay returns how long a node that was not continuing from a lease must have had neither a lease nor a
-// leader before it serves without one. The delay covers a Raft election, and every lease from before it began.
-func FallbackDelay(lease time.Duration) time.Duration { return max(3*time.Second, 2*lease) }
+// FallbackDelay is [promise.FallbackDelay], for the control tier.
+func FallbackDelay(lease time.Duration) time.Duration { return promise.FallbackDelay(lease) }
 
 // Fallback lets addresses pass the fence without a lease. That gives up the guarantee of at most one holder, so Fallback
 // permits it only for groups whose specification says `on_quorum_loss: vrrp`.

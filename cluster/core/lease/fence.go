@@ -92,8 +92,6 @@ func (f *Fence) setDeadline(at uptime.Instant) {
 	f.arm()
 }
 
-// extendRevoked updates how long the voters still grant each address that waits to be blocked. It keeps one stuck
-// transaction from closing the fence for all other addresses.
 func (f *Fence) extendRevoked(grantedUntil func(netip.Addr) uptime.Instant) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

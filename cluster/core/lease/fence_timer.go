@@ -97,3 +97,9 @@ func (t *fenceTimer) markBroken(err error) {
 	t.phase = fenceBroken
 	t.changed.Notify()
 }
+
+// beginRepair records that the fence is being recreated, which leaves it shut.
+func (t *fenceTimer) beginRepair() { t.phase = fenceShut }
+
+// failRepair notifies nobody, so that the caller decides when to try again.
+func (t *fenceTimer) failRepair() { t.phase = fenceBroken }

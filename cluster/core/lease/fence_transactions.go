@@ -130,7 +130,7 @@ func (f *Fence) markBroken(err error) {
 // again.
 func (f *Fence) Restore() error {
 	defer f.beginTransactions()()
-	f.timer.phase = fenceShut
+	f.timer.beginRepair()
 	f.isRestoring = true
 	err := f.recreate()
 	f.isRestoring = false
@@ -139,7 +139,7 @@ func (f *Fence) Restore() error {
 		return nil
 	}
 	if err != nil {
-		f.timer.phase = fenceBroken // Nobody is notified, so that the caller decides when to try again.
+		f.timer.failRepair()
 		f.forgetIfExpired()
 	}
 	return err

@@ -80,7 +80,7 @@ func (m *gateModel) updateDeadline() {
 // the grant of every address that passes.
 func (m *gateModel) releaseAndCheck() bool {
 	for ip := range m.grantedUntil {
-		if !m.held[ip] && m.needsNoGrant(ip) {
+		if !m.held[ip] && m.isFenced(ip) {
 			delete(m.grantedUntil, ip)
 		}
 	}

@@ -40,6 +40,8 @@ func (g *testGate) start(kernel platform.Fence) {
 	g.scripts = newScriptHolds(g.Gate, g.scriptAlarm, clustertest.Quiet())
 }
 
+func (g *testGate) isFenced(ip netip.Addr) bool { return (&Lease{gate: g.Gate}).isFenced(ip) }
+
 // newOpenGate returns a Gate that passes the given addresses.
 func newOpenGate(t testing.TB, numbers string) *testGate {
 	g := newTestGate(t)
@@ -326,7 +328,7 @@ func TestOnlyListedAddressesPassWithoutALease(t *testing.T) {
 	g.Revoke(ips("1 2"))
 	g.SetDeadline(0)
 	g.blockRevoked()
-	clustertest.Diff(t, "the grant can be released", true, g.needsNoGrant(ip("1")))
+	clustertest.Diff(t, "the grant can be released", true, g.isFenced(ip("1")))
 	g.clock.advance(2 * lease)
 	clustertest.Diff(t, "passing after the lease", "1", g.kernel.passes())
 	clustertest.Diff(t, "holds without a lease", true, g.HoldsWithoutLease())

@@ -3,10 +3,10 @@ package lease
 import (
 	"net/netip"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"vipd/cluster/core/state"
+	"vipd/cluster/platform"
 	"vipd/cluster/uptime"
 	"vipd/storage"
 	"vipd/vip"
@@ -16,49 +16,58 @@ import (
 // by then is assumed to be unreachable.
 const guardTimeout = time.Second
 
-// guard makes the fence drop every address of the specification that does not pass, and saves them for the next start.
+// guard makes the fence drop every virtual IP that does not pass, whoever has put it on the host. An address goes through these
+// states:
+//
+//	          specified             all members guard it,                 deleted from the specification,
+//	unknown ------------> withheld ------------------------> servable ------------------------------------> unknown
+//	                      guarded   or guardTimeout passes   guarded      and gone from this host
+//
+// A new process begins with the addresses in the [GuardFile], which [OpenHost] has guarded before anything else runs.
 type guard struct {
-	options ServerOptions
-	// specIndex is that of the newest specification whose addresses are guarded, and whose deleted addresses have left the host.
-	// It is the only field that may be read concurrently.
-	specIndex atomic.Uint64
+	fence *Fence
+	file  *GuardFile
+	clock platform.Clock
+	// guardedByAll reports whether all other live members guard the addresses of the specification with this index.
+	guardedByAll func(specIndex uint64) bool
 
 	current   storage.Guard
-	madeFrom  uint64 // the index of the specification that current was computed from
+	specIndex uint64 // of the specification that current was computed from
 	isFinal   bool   // current only changes with the specification
 	unguarded unguardedAddresses
 }
 
-// update follows the specification. onHost lists the virtual IPs that are on the host.
-func (g *guard) update(onHost []vip.Address) {
-	o := g.options
-	view := o.Replica.View()
-	if g.isFinal && g.madeFrom == view.SpecIndex {
-		return
+// update follows the specification, and reports whether it had anything new to look at. isMember is true if view has this node, and
+// onHost lists the virtual IPs that are on the host.
+func (g *guard) update(view *state.State, isMember bool, onHost []vip.Address) (isUpdated bool) {
+	if g.isFinal && g.specIndex == view.SpecIndex {
+		return false
 	}
-	next, isFinal := nextGuard(g.current, view, o.Self.EntryIn(view) != nil, vip.IPs(onHost))
+	next, isFinal := nextGuard(g.current, view, isMember, vip.IPs(onHost))
 	if !slices.Equal(next.Addresses, g.current.Addresses) || !slices.Equal(next.Shared, g.current.Shared) {
-		if err := o.Host.Gate.Fence.Guard(next.Addresses, next.Shared); err != nil {
-			return // The fence is broken now, and this is repeated when it has been restored.
+		if err := g.fence.Guard(next.Addresses, next.Shared); err != nil {
+			return false // The fence is broken now, and this is repeated when it has been restored.
 		}
-		o.Host.SetGuard(next)
-		g.unguarded.add(g.current, next, view.SpecIndex, o.Clock.Now())
+		g.file.set(next)
+		g.unguarded.add(g.current, next, view.SpecIndex, g.clock.Now())
 	}
-	o.Announcer.SetGroups(len(view.Groups))
 	g.current = next
-	g.madeFrom = view.SpecIndex
+	g.specIndex = view.SpecIndex
 	g.isFinal = isFinal
-	if isFinal && g.specIndex.Swap(view.SpecIndex) != view.SpecIndex {
-		o.OnGuarded()
-	}
+	return true
 }
 
-func (g *guard) has(ip netip.Addr) bool { return containsSorted(g.current.Addresses, ip) }
+// servable returns those of addresses that this host guards and that are not withheld. It reuses the slice.
+func (g *guard) servable(addresses []vip.Address) []vip.Address {
+	withheld := g.withheld()
+	return slices.DeleteFunc(addresses, func(a vip.Address) bool {
+		return withheld[a.Prefix.Addr()] || !containsSorted(g.current.Addresses, a.Prefix.Addr())
+	})
+}
 
 // withheld returns the new addresses that other members may not guard yet.
 func (g *guard) withheld() map[netip.Addr]bool {
-	guardedByAll := func(specIndex uint64) bool { return g.options.GuardedByAll(g.options.Replica.View(), specIndex) }
-	return g.unguarded.pending(g.options.Clock.Now(), guardedByAll)
+	return g.unguarded.pending(g.clock.Now(), g.guardedByAll)
 }
 
 // nextGuard returns the addresses that the fence should guard: those of the specification, and those that are still on
@@ -89,7 +98,8 @@ func nextGuard(
 }
 
 // unguardedAddresses are addresses that are new to the specification. Another member's host may already have one, and
-// serves it until its daemon guards it. So no node takes a new address before all members guard it.
+// serves it until its daemon guards it. So no node takes a new address before all members guard it, or guardTimeout has
+// passed.
 type unguardedAddresses struct {
 	addresses map[netip.Addr]bool
 	specIndex uint64 // of the specification that added the latest of them

@@ -1,15 +1,10 @@
 package lease
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
-	"slices"
-	"sync"
 
-	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/storage"
 )
@@ -34,16 +29,15 @@ type Host struct {
 	Gate        *Gate
 	RestartHold RestartHold
 
-	options      HostOptions
-	guardChanged chan struct{}
+	// GuardFile has the addresses that the fence guards.
+	GuardFile GuardFile
 
-	mu    sync.Mutex
-	guard storage.Guard
+	options HostOptions
 }
 
 // OpenHost opens the fence and the host's addresses. After an error it leaves the fence shut and nothing open.
 func OpenHost(o HostOptions) (*Host, error) {
-	h := &Host{options: o, guardChanged: make(chan struct{}, 1)}
+	h := &Host{options: o}
 	if err := h.open(); err != nil {
 		return nil, errors.Join(err, h.Close(true))
 	}
@@ -52,17 +46,12 @@ func OpenHost(o HostOptions) (*Host, error) {
 
 func (h *Host) open() error {
 	log := h.options.Log
-	guard, err := h.options.Dir.Guard()
-	if err != nil {
-		log.Warn("cannot read the guarded addresses; they are unknown until the cluster state is", "error", err)
-	}
-	h.guard = guard
-
+	h.GuardFile.load(h.options.Dir, log)
 	hold, mayAdopt, err := h.takeHold()
 	if err != nil {
 		return err
 	}
-	h.addGuarded(hold.Addresses)
+	h.GuardFile.include(hold.Addresses)
 
 	fence := NoFence()
 	if mayAdopt {
@@ -73,17 +62,15 @@ func (h *Host) open() error {
 		}
 	}
 	if h.options.Enforced && !mayAdopt {
-		fence, err = h.options.Kernel.OpenFence(h.guard.Addresses, h.guard.Shared)
+		guard := h.GuardFile.Get()
+		fence, err = h.options.Kernel.OpenFence(guard.Addresses, guard.Shared)
 		if err != nil {
 			return fmt.Errorf("create the fence: %w; `fence: none` runs without it, "+
 				"at the risk of split brain if the daemon hangs", err)
 		}
 	}
 	h.Gate = NewGate(FenceOptions{Kernel: fence, Alarm: h.options.Alarm, Clock: h.options.Clock, Log: log, Observer: h.options.Observer})
-	h.addGuarded(fence.Guarded())
-	if !slices.Equal(h.guard.Addresses, guard.Addresses) {
-		loop.Wake(h.guardChanged) // The file was lost or is outdated, and the next boot depends on it.
-	}
+	h.GuardFile.include(fence.Guarded())
 
 	addresses, err := h.options.Kernel.OpenAddresses()
 	if err != nil {
@@ -104,14 +91,9 @@ func (h *Host) open() error {
 	return h.removeLeftovers()
 }
 
-// addGuarded adds ips to the guarded addresses while the Host is being opened.
-func (h *Host) addGuarded(ips []netip.Addr) {
-	h.guard.Addresses = sortedIPs(h.guard.Addresses, ips)
-}
-
 // removeLeftovers removes the addresses and virtual MACs of the previous process.
 func (h *Host) removeLeftovers() error {
-	addresses, err := h.RemoveLeftovers(h.guard.Addresses)
+	addresses, err := h.RemoveLeftovers(h.GuardFile.Get().Addresses)
 	if err != nil {
 		return fmt.Errorf("remove the previous process's addresses: %w", err)
 	}
@@ -137,7 +119,7 @@ func (h *Host) Close(leaveShut bool) error {
 	case h.Addresses == nil:
 		return h.closeFence(leaveShut)
 	}
-	remaining := h.Local(h.Guard().Addresses)
+	remaining := h.Local(h.GuardFile.Get().Addresses)
 	if len(remaining) > 0 && !h.RestartHold.Kept() {
 		h.options.Log.Warn("virtual addresses are still on this host, so the fence stays and drops their packets; "+
 			"to remove it while vipd is off: `nft delete table inet vipd; nft delete table arp vipd`",
@@ -154,36 +136,4 @@ func (h *Host) closeFence(leaveShut bool) error {
 		return h.Gate.Fence.close(leftShut)
 	}
 	return h.Gate.Fence.close(leftPassing)
-}
-
-// Guard returns the addresses that the fence guards. At first these are the ones that the previous process guarded.
-func (h *Host) Guard() storage.Guard {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.guard
-}
-
-// SetGuard records the addresses that the fence guards now. It does not wait for the disk.
-func (h *Host) SetGuard(guard storage.Guard) {
-	h.mu.Lock()
-	h.guard = guard
-	h.mu.Unlock()
-	loop.Wake(h.guardChanged)
-}
-
-// StoreGuard saves the guarded addresses after each call of SetGuard, until ctx ends. The next process guards them
-// before it knows the cluster state.
-func (h *Host) StoreGuard(ctx context.Context) error {
-	save := func() error { return h.options.Dir.SaveGuard(h.Guard()) }
-	onEach(ctx, h.guardChanged, func() {
-		err := save()
-		if err != nil {
-			h.options.Log.Warn("cannot save the guarded addresses; until that works, new ones are unguarded for a moment "+
-				"after a restart", "error", err)
-		}
-		for err != nil && loop.Sleep(ctx, writeRetry) {
-			err = save()
-		}
-	})
-	return nil
 }

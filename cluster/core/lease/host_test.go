@@ -89,7 +89,7 @@ func TestOpenHostAdoptsWhatStillPasses(t *testing.T) {
 	clustertest.Diff(t, "serves 1", true, h.Gate.Fence.Serves(ip("1")))
 	clustertest.Diff(t, "serves 2", false, h.Gate.Fence.Serves(ip("2")))
 	clustertest.Diff(t, "lease ID", promise.LeaseID(7), h.RestartHold.Adopted.Client.LeaseID)
-	clustertest.Diff(t, "guarded", "1 2", numbersOf(h.Guard().Addresses))
+	clustertest.Diff(t, "guarded", "1 2", numbersOf(h.GuardFile.Get().Addresses))
 
 	h, err = OpenHost(o)
 	clustertest.Check(t, err)
@@ -108,8 +108,8 @@ func TestGuardIsSavedWhenTheDiskRecovers(t *testing.T) {
 		clustertest.Check(t, err)
 		obstacle := filepath.Join(path, "guard")
 		clustertest.Check(t, os.Mkdir(obstacle, 0o700))
-		go func() { _ = h.StoreGuard(t.Context()) }()
-		h.SetGuard(storage.Guard{Addresses: ips("1 2 3")})
+		go func() { _ = h.GuardFile.Run(t.Context()) }()
+		h.GuardFile.set(storage.Guard{Addresses: ips("1 2 3")})
 		synctest.Wait()
 
 		clustertest.Check(t, os.Remove(obstacle))

@@ -3,7 +3,6 @@ package lease
 import (
 	"math/rand/v2"
 	"net/netip"
-	"slices"
 	"time"
 
 	"vipd/cluster/core/promise"
@@ -12,8 +11,8 @@ import (
 	"vipd/cluster/uptime"
 )
 
-// Lease is this node's own lease. It performs the actions of a [promise.MemberClient], and adds one rule: a revoked address is
-// released only when the host cannot serve it any more, and no script relies on it.
+// Lease is this node's own lease. It performs the actions of a [promise.MemberClient] on the Gate and the scripts. A revoked address
+// stays granted until the host cannot serve it any more; release.go decides when that is.
 //
 // Its exported methods are safe for concurrent use. Those that describe the lease never wait for a step.
 type Lease struct {
@@ -111,10 +110,20 @@ func byKind(actions []promise.ClientAction) (a clientActions) {
 	return a
 }
 
-// perform carries out the client's actions. Their order matters for safety: the deadline moves only after the revocations, so that
-// it prolongs no revoked address, and before the acquisitions, so that it covers each new one.
+// deadline returns when the next tick is due.
+func (l *Lease) deadline() uptime.Instant { return l.client.Deadline() }
+
+// perform carries out the client's actions, and then those that follow from what the host reports back.
 func (l *Lease) perform(now uptime.Instant, actions []promise.ClientAction) {
-	a := byKind(actions)
+	for feedback := l.performOnce(byKind(actions)); len(feedback) > 0; {
+		feedback = l.performOnce(byKind(l.client.Step(now, feedback)))
+	}
+	l.publish(now)
+}
+
+// performOnce returns the events that the actions cause at once. Their order matters for safety: the deadline moves only after the
+// revocations, so that it prolongs no revoked address, and before the acquisitions, so that it covers each new one.
+func (l *Lease) performOnce(a clientActions) (feedback promise.Batch[promise.ClientEvent]) {
 	if len(a.revoked) > 0 {
 		l.gate.Revoke(a.revoked)
 		l.scripts.revoke(a.revoked)
@@ -126,56 +135,19 @@ func (l *Lease) perform(now uptime.Instant, actions []promise.ClientAction) {
 	}
 	if a.deadline != nil {
 		l.scripts.setDeadline(*a.deadline)
-		l.gate.Fence.extendRevoked(l.client.GrantedUntil)
+		l.gate.renewRevoked(l.client.GrantedUntil)
 		l.gate.SetDeadline(*a.deadline)
 	}
 	if used := l.gate.Grant(a.acquired); len(used) > 0 {
-		l.step(now, promise.Used{Addresses: used})
+		feedback = append(feedback, promise.Used{Addresses: used})
 	}
 	for _, r := range a.requests {
 		l.outbox.send(r.To, wire.Renewal{Node: l.outbox.self, Request: r.Request})
 	}
-	if len(a.revoked) > 0 || a.deadline != nil {
-		l.release(now, l.gate.needsNoGrant) // A fence that has been shut needs no transaction.
+	if len(a.revoked) > 0 || a.deadline != nil { // A fence that has been shut needs no transaction.
+		feedback = append(feedback, l.takeReleasable(l.isFenced)...)
 	}
-	l.publish(now)
-}
-
-// release gives up each revoked address for which isSafe returns true, unless a script of its group is still running.
-// The voters may then grant it to another node.
-func (l *Lease) release(now uptime.Instant, isSafe func(netip.Addr) bool) {
-	var events promise.Batch[promise.ClientEvent]
-	l.removing = slices.DeleteFunc(l.removing, func(ip netip.Addr) bool {
-		mayRelease := isSafe(ip) && !l.scripts.holds(ip)
-		if mayRelease {
-			events = append(events, promise.Removed{Address: ip})
-		}
-		return mayRelease
-	})
-	if len(events) > 0 {
-		l.step(now, events)
-	}
-}
-
-// blockRevoked blocks revoked addresses in the fence and then releases them. It runs outside the step, because the
-// transaction waits for a lock that any other user of nftables may hold for seconds.
-func (l *Lease) blockRevoked() {
-	l.gate.Fence.blockRevoked()
-	l.steps.take(func(now uptime.Instant) { l.release(now, l.gate.needsNoGrant) })
-}
-
-// ConfirmRemoved releases each revoked address that is no longer configured on the host. remaining lists those that
-// still are. With `fence: none`, this is the only way in which a revoked address is released.
-func (l *Lease) ConfirmRemoved(remaining []netip.Addr) {
-	isGone := func(ip netip.Addr) bool { return !slices.Contains(remaining, ip) && !l.gate.Fence.leaks(ip) }
-	l.steps.take(func(now uptime.Instant) { l.release(now, isGone) })
-}
-
-// endScript releases the addresses that were kept only for a script, which has ended.
-func (l *Lease) endScript(held []netip.Addr) {
-	l.scripts.end(held)
-	loop.Wake(l.revoked)
-	l.gate.Changed.Notify() // Without a fence, the Server has to confirm the removal again.
+	return feedback
 }
 
 // refreshTimeouts restarts the kernel's timeouts during an extended lease. They are an eighth shorter than the time that is left,
@@ -184,7 +156,7 @@ func (l *Lease) refreshTimeouts(now uptime.Instant) {
 	if left := l.gate.Deadline().Sub(now); left > l.ordinary && now.Sub(l.refreshedAt) > left/4 {
 		l.refreshedAt = now
 		l.scripts.refresh()
-		l.gate.Fence.refresh()
+		l.gate.refresh()
 	}
 }
 

@@ -68,6 +68,7 @@ type Manager struct {
 	timer       *timer
 	suspensions *platform.Suspensions
 	followed    logState
+	newView     *promise.View // that the Lease has yet to follow, or nil
 }
 
 // logState is everything on which the view of the two sides depends.
@@ -88,7 +89,7 @@ func NewManager(o Options) *Manager {
 	}
 	m.steps = &stepper{begin: m.beginStep, end: m.endStep}
 	changed := new(loop.Topic)
-	file := newStateFile(o)
+	file := newStateFile(o, m.suspensions.Total)
 	predecessor := file.load()
 	m.Lease = newLease(o, m.steps, m.outbox, changed, predecessor)
 	m.Voter = newVoter(o, m.steps, m.outbox, changed, file, predecessor, m.Lease.id)
@@ -111,13 +112,13 @@ func (m *Manager) Run(ctx context.Context) error {
 	var workers sync.WaitGroup
 	workers.Go(func() { timer.Wait(m.tick) })
 	workers.Go(func() { resumeTimer.Wait(m.tick) })
-	workers.Go(func() { onEach(ctx, m.Lease.revoked, m.Lease.blockRevoked) })
+	workers.Go(func() { m.Lease.keepBlocking(ctx) })
 	onEach(ctx, m.wake, m.catchUp)
 
 	m.stop()
 	err = errors.Join(timer.Close(), resumeTimer.Close())
 	workers.Wait()
-	m.Voter.disk.writers.Wait()
+	m.Voter.awaitDisk()
 	return err
 }
 
@@ -161,7 +162,7 @@ func (m *Manager) tick() { m.steps.take(m.timer.fired) }
 // catchUp takes a step without an input of its own.
 func (m *Manager) catchUp() { m.steps.take(func(uptime.Instant) {}) }
 
-// beginStep tells both sides what has happened since the previous step, so that no input is judged by an older state.
+// beginStep tells both sides what has happened since the previous step.
 func (m *Manager) beginStep() uptime.Instant {
 	slept := m.suspensions.Since()
 	now := m.options.Clock.Now()
@@ -175,6 +176,7 @@ func (m *Manager) beginStep() uptime.Instant {
 	return now
 }
 
+// followLog gives the voter a view that has changed, so that no renewal is judged by an older one.
 func (m *Manager) followLog(now uptime.Instant) {
 	o := m.options
 	isReplayed := o.Replica.CaughtUp() // This comes first, so that the view is at least as new.
@@ -184,16 +186,21 @@ func (m *Manager) followLog(now uptime.Instant) {
 	}
 	m.followed = current
 	view := o.Self.LeaseView(current.view, isReplayed, o.Disk.MaxLease())
-	m.Lease.follow(now, view, current.extendUntil)
 	m.Voter.follow(now, view)
+	m.newView = &view
 }
 
-// endStep does whatever has become due. Expiry comes after the input, so that a renewal that has arrived counts.
+// endStep does whatever has become due. Any step of the Lease can find that it has expired, so that comes after the input: a
+// response that has arrived still counts.
 func (m *Manager) endStep(now uptime.Instant) {
-	if !now.Before(m.Lease.client.Deadline()) {
+	if view := m.newView; view != nil {
+		m.newView = nil
+		m.Lease.follow(now, *view, m.followed.extendUntil)
+	}
+	if !now.Before(m.Lease.deadline()) {
 		m.Lease.step(now, promise.Tick{})
 	}
-	if !now.Before(m.Voter.machine.Deadline()) {
+	if !now.Before(m.Voter.deadline()) {
 		m.Voter.step(now, promise.Tick{})
 	}
 	for messages := m.outbox.takeOwn(); len(messages) > 0; messages = m.outbox.takeOwn() {
@@ -201,7 +208,7 @@ func (m *Manager) endStep(now uptime.Instant) {
 	}
 	m.Lease.refreshTimeouts(now)
 	m.Voter.finishStep(now)
-	if err := m.timer.set(now, min(m.Lease.client.Deadline(), m.Voter.machine.Deadline())); err != nil {
+	if err := m.timer.set(now, min(m.Lease.deadline(), m.Voter.deadline())); err != nil {
 		m.options.Fatal.Report(fmt.Errorf("set the lease timer: %w", err))
 	}
 }
@@ -232,11 +239,12 @@ func (m *Manager) deliver(now uptime.Instant, messages []wire.Message) {
 // acknowledged a configuration to the leader, its voter must know of it.
 func (m *Manager) withCircumstances(list []promise.Renewal) promise.Renewals {
 	replica := m.options.Replica
-	renewals := promise.Renewals{List: list, LogConfig: replica.NewestConfig(), MayPromise: replica.MayPromise()}
-	if m.options.Gate.HoldsWithoutLease() {
-		renewals.OwnClientFirst = FallbackDelay(m.followed.view.Profile.Lease)
+	return promise.Renewals{
+		List:              list,
+		LogConfig:         replica.NewestConfig(),
+		MayPromise:        replica.MayPromise(),
+		HoldsWithoutLease: m.options.Gate.HoldsWithoutLease(),
 	}
-	return renewals
 }
 
 // LastTick returns when the timer last fired, which it does at least once a second unless the Manager is stuck.

@@ -721,3 +721,12 @@ func (c *testCluster) heal() {
 		}
 	}
 }
+
+// The voter saves its state when it stops, without a step in which it would notice a suspension.
+func TestStateFromBeforeASuspensionIsNotResumed(t *testing.T) {
+	b := newClusterInBurst(t).node("b")
+	b.clock.slept += time.Second
+	b.stop()
+	b.restart()
+	clustertest.Diff(t, "resumed", false, b.Voter.Resumed)
+}

@@ -63,7 +63,7 @@ func (r *Registration) Due(view *state.State) *state.Command {
 func (r *Registration) dueForLease(view *state.State, me *state.Node) *state.Command {
 	isExtending := r.Clock.Now().Before(r.RestartHold.Until())
 	granted := r.Lease.LongestGrant()
-	switch view.LongestLease(0).Compare(me.Name, view.Profile.Timing(), granted, isExtending) {
+	switch view.LongestLease(0).Classify(me.Name, view.Profile.Timing(), granted, isExtending) {
 	case promise.Ordinary:
 		if me.ExtendedLease != 0 {
 			return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name}}

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"vipd/cluster/core/consensus"
@@ -66,11 +66,12 @@ type ServerOptions struct {
 //
 // All methods are safe for concurrent use.
 type Server struct {
-	options     ServerOptions
-	addresses   *hostAddresses
-	wakeFence   chan struct{}
-	wakeRemoval chan struct{}
-	refreshed   loop.Topic
+	options      ServerOptions
+	addresses    *hostAddresses
+	wakeFence    chan struct{}
+	wakeRemoval  chan struct{}
+	refreshed    loop.Topic
+	guardedIndex atomic.Uint64
 
 	fenceMu       loop.Mutex // guards the following fields; held during transactions
 	stopped       bool       // Run has returned
@@ -86,7 +87,14 @@ func NewServer(o ServerOptions) *Server {
 		// The fence blocks a revoked address, so its removal can be left to the caller's next update for a moment.
 		gateChanged = gateChanged.Later()
 	}
-	s := &Server{options: o, addresses: newHostAddresses(o), guard: &guard{options: o, current: o.Host.Guard()}}
+	s := &Server{options: o, addresses: newHostAddresses(o)}
+	s.guard = &guard{
+		fence:        o.Host.Gate.Fence,
+		file:         &o.Host.GuardFile,
+		clock:        o.Clock,
+		guardedByAll: func(specIndex uint64) bool { return o.GuardedByAll(o.Replica.View(), specIndex) },
+		current:      o.Host.GuardFile.Get(),
+	}
 	s.wakeFence = loop.Subscribe(gateChanged, o.Replica.Commits())
 	s.wakeRemoval = loop.Subscribe(gateChanged, o.Host.Gate.Fence.blocked.Later(), &s.refreshed)
 	return s
@@ -159,13 +167,10 @@ func (s *Server) Serve(wanted []vip.Address) Update {
 	if s.stopped || !s.prepareFence() {
 		return Update{}
 	}
-	withheld := s.guard.withheld()
-	allowed := slices.DeleteFunc(s.options.Host.Gate.Fence.permitted(wanted), func(a vip.Address) bool {
-		return withheld[a.Prefix.Addr()] || !s.guard.has(a.Prefix.Addr())
-	})
+	allowed := s.guard.servable(s.options.Host.Gate.Fence.permitted(wanted))
 	update := s.update(allowed)
 	update.Complete = update.Complete && len(allowed) == len(wanted)
-	s.guard.update(s.OnHost()) // A deleted address stays guarded until it has left the host.
+	s.updateGuard() // A deleted address stays guarded until it has left the host.
 	return update
 }
 
@@ -184,7 +189,7 @@ func (s *Server) OnHost() []vip.Address { return s.addresses.list() }
 
 // GuardedIndex returns the index of the newest specification whose addresses the fence guards, and whose deleted
 // addresses have left the host.
-func (s *Server) GuardedIndex() uint64 { return s.guard.specIndex.Load() }
+func (s *Server) GuardedIndex() uint64 { return s.guardedIndex.Load() }
 
 // Announce sends gratuitous ARP or unsolicited neighbour advertisements for those of addresses that the host serves.
 func (s *Server) Announce(addresses []vip.Address) {
@@ -214,8 +219,20 @@ func (s *Server) prepareFence() bool {
 		s.update(nil)
 		return false
 	}
-	s.guard.update(s.OnHost())
+	s.updateGuard()
 	return true
+}
+
+// updateGuard lets the guard follow the specification, and tells the peers when it is complete. The caller holds fenceMu.
+func (s *Server) updateGuard() {
+	view := s.options.Replica.View()
+	if !s.guard.update(view, s.options.Self.EntryIn(view) != nil, s.OnHost()) {
+		return
+	}
+	s.options.Announcer.SetGroups(len(view.Groups))
+	if s.guard.isFinal && s.guardedIndex.Swap(view.SpecIndex) != view.SpecIndex {
+		s.options.OnGuarded()
+	}
 }
 
 // restoreFence recreates a fence that another program has removed, or that the kernel refused to change.

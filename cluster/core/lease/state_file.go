@@ -48,16 +48,19 @@ type stateFile struct {
 	dataDirID string
 	opened    uint64
 	leaseID   promise.LeaseID
+	// suspended returns the suspended time that the voter knows of. The clock's would make state from before a suspension look newer.
+	suspended func() time.Duration
 
 	paidAt   uptime.Instant // when the cost of the saves so far has been paid off
 	isErased bool           // the state was erased instead of saved, for lack of budget
 }
 
-func newStateFile(o Options) *stateFile {
+func newStateFile(o Options, suspended func() time.Duration) *stateFile {
 	return &stateFile{
 		store:     o.RuntimeStore,
 		clock:     o.Clock,
 		log:       o.Log,
+		suspended: suspended,
 		bootID:    o.BootID,
 		dataDirID: o.Self.DataDirID,
 		opened:    o.Disk.Opened(),
@@ -77,7 +80,7 @@ func (f *stateFile) load() *savedState {
 		return nil
 	}
 	writer := promise.Origin{BootID: saved.BootID, Suspended: saved.Suspended, DataDirID: saved.DataDirID, Opened: saved.Opened}
-	if !writer.Precedes(promise.Origin{BootID: f.bootID, Suspended: f.clock.Suspended(), DataDirID: f.dataDirID, Opened: f.opened}) {
+	if !writer.PassesGrantsTo(promise.Origin{BootID: f.bootID, Suspended: f.suspended(), DataDirID: f.dataDirID, Opened: f.opened}) {
 		return nil
 	}
 	return &saved
@@ -98,7 +101,7 @@ func (f *stateFile) save(voter promise.VoterState) error {
 		BootID:    f.bootID,
 		DataDirID: f.dataDirID,
 		Opened:    f.opened,
-		Suspended: f.clock.Suspended(),
+		Suspended: f.suspended(),
 		LeaseID:   f.leaseID,
 		Voter:     voter,
 	})

@@ -32,8 +32,10 @@ func voterState(addresses int) promise.VoterState {
 }
 
 func newTestStateFile(store platform.RuntimeStore) stateFile {
+	clock := newFakeClock()
 	return stateFile{
-		store: store, clock: newFakeClock(), log: clustertest.Quiet(), bootID: "boot", dataDirID: "a", opened: 1, leaseID: 7,
+		store: store, clock: clock, suspended: clock.Suspended,
+		log: clustertest.Quiet(), bootID: "boot", dataDirID: "a", opened: 1, leaseID: 7,
 	}
 }
 

@@ -101,6 +101,9 @@ func (v *Voter) step(now uptime.Instant, event promise.MemberVoterEvent) {
 	}
 }
 
+// deadline returns when the next tick is due.
+func (v *Voter) deadline() uptime.Instant { return v.machine.Deadline() }
+
 // save saves the voter's state, or erases it while the file has no budget left. It reports whether either has worked.
 func (v *Voter) save(now uptime.Instant) bool {
 	err := v.file.saveOrErase(v.machine.Voter())
@@ -147,3 +150,6 @@ func (v *Voter) stop() {
 		}
 	}
 }
+
+// awaitDisk waits for the writes in the background.
+func (v *Voter) awaitDisk() { v.disk.writers.Wait() }

@@ -24,7 +24,7 @@ func (c *Client) updateHeld(now uptime.Instant) []ClientAction {
 			expiry = c.quorumExpiry(a.granted)
 			expiries[a.granted] = expiry
 		}
-		expiry = max(expiry, a.carriedUntil)
+		expiry = a.grantedUntil(expiry)
 		mayHold := a.want.Rank != None && !a.removing && keepBeyond.Before(expiry)
 		switch {
 		case a.held && !mayHold:

@@ -6,9 +6,17 @@ import (
 	"vipd/cluster/uptime"
 )
 
-// This file has every rule about the longest lease that may be in use. Two waits depend on it: that of a voter that has forgotten
-// its grants, and that of the leader between two changes of the voters. Each record of it rises before a longer lease is used, and
-// falls only when none is left.
+// Two waits have to outlast the longest lease in use: that of a voter that has forgotten its grants, and that of the leader between
+// two changes of the voters. This file decides how long they are, and keeps every lease within them.
+//
+// Three records say how long a lease can be. Each rises before a longer lease is used, and falls only when none is left:
+//
+//	record       kept in           rises                               falls
+//	Profiles     the log           with a slower profile               when every node has found its lease Ordinary
+//	Extensions   the log           with a restart-hold                 when that node has, or RunningExtensions has ended
+//	Disk         a voter's disk    before it grants more than that     when no session of that voter lasts longer
+//
+// The log also erases a restart-hold when its node reports that its daemon has ended. The disks still cover that lease.
 
 // provisional is the timing of a client until its process has replayed the log. All versions in a cluster rely on it.
 var provisional = Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: 10 * time.Millisecond}
@@ -31,8 +39,10 @@ type Extension struct {
 	Index uint64 // of its log entry, which tells two restart-holds apart
 }
 
-// of returns the longest lease that the log permits a node.
-func (l LongestLease) of(node string) time.Duration { return max(l.Profiles, l.Extensions[node].Lease) }
+// permittedTo returns the longest lease that the log permits a node.
+func (l LongestLease) permittedTo(node string) time.Duration {
+	return max(l.Profiles, l.Extensions[node].Lease)
+}
 
 // inLog returns the longest lease that the log permits any node.
 func (l LongestLease) inLog() time.Duration {
@@ -43,10 +53,12 @@ func (l LongestLease) inLog() time.Duration {
 	return longest
 }
 
-// Granted returns the longest lease that this node's voter may have granted.
+// Granted returns the longest lease that this node's voter may have granted, which is its startup wait. Its disk covers every lease
+// that it has granted, provisional ones too. The log stands in for a disk that was rolled back.
 func (l LongestLease) Granted() time.Duration { return max(l.inLog(), l.Disk) }
 
-// InUse returns the longest lease that any node may rely on. The log does not record that of a process that is still replaying it.
+// InUse returns the longest lease that any node may rely on, which is the leader's wait. Other voters may have granted a provisional
+// lease, of which neither the log nor this node's disk knows.
 func (l LongestLease) InUse() time.Duration { return max(l.Granted(), provisional.Lease) }
 
 // What a client requests.
@@ -77,11 +89,24 @@ func (l LongestLease) extend(node string, timing Timing, wanted time.Duration) T
 // limit shortens a request to the lease that the log permits its node. A node whose disk was rolled back may request the lease
 // of a profile from long ago.
 func (l LongestLease) limit(r Renewal) RenewRequest {
-	if excess := r.Request.Lease - l.of(r.Node); excess > 0 {
+	if excess := r.Request.Lease - l.permittedTo(r.Node); excess > 0 {
 		r.Request.Lease -= excess
 		r.Request.Expiry = r.Request.Expiry.Add(-excess)
 	}
 	return r.Request
+}
+
+// grantable shortens a requested lease to what a reboot would wait for. A longer one has to wait for the disk.
+func (v *Voter) grantable(lease time.Duration) time.Duration { return min(lease, v.maxLease) }
+
+// storeInitialMaxLease lets the disk catch up with a new voter that has taken its limit from the log. The log covers its grants
+// in the meantime, so a slow or full disk delays none.
+func (v *Voter) storeInitialMaxLease(disk time.Duration) []VoterAction {
+	if disk >= v.maxLease {
+		return nil
+	}
+	v.storing = true
+	return []VoterAction{StoreMaxLease{Lease: v.maxLease}}
 }
 
 // adjustMaxLease keeps the longest lease on the disk up to date, because the voter waits that long after a reboot. The
@@ -131,14 +156,14 @@ func (v *Voter) confirmMaxLease(lease time.Duration) {
 
 // What a node tells the log about its own lease.
 
-// Length compares a node's lease with the log's records.
-type Length int
+// LeaseClass says how a node's lease compares with the log's records.
+type LeaseClass int
 
-// The values of Length.
+// The values of LeaseClass.
 const (
 	// Ordinary means that nothing granted to the node outlasts the profile's lease. Only then may the node end its restart-hold
 	// in the log, or confirm a shorter profile.
-	Ordinary Length = iota
+	Ordinary LeaseClass = iota
 	// Recorded means that the lease is longer or about to be, and the log knows that.
 	Recorded
 	// Unrecorded means that the node has to correct the log. That happens if the end of one restart-hold was committed after the
@@ -146,11 +171,11 @@ const (
 	Unrecorded
 )
 
-// Compare classifies a node's lease. granted is how much longer any voter's grant to it lasts, and isExtending is true while it
+// Classify returns the class of a node's lease. granted is how much longer any voter's grant to it lasts, and isExtending is true while it
 // wants a restart-hold.
-func (l LongestLease) Compare(node string, profile Timing, granted time.Duration, isExtending bool) Length {
+func (l LongestLease) Classify(node string, profile Timing, granted time.Duration, isExtending bool) LeaseClass {
 	switch {
-	case granted > l.of(node):
+	case granted > l.permittedTo(node):
 		return Unrecorded
 	case granted > profile.Lease || isExtending:
 		return Recorded

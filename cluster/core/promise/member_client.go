@@ -14,7 +14,8 @@ import (
 //	replaying ---------------------------> following <-------------------------------------------> extending
 //	the provisional lease                  the profile's lease      it ends or is cancelled        a lease until its end
 //
-// In any of these, a process whose entry in the log is not its own learns of no voters, and so requests nothing from new ones.
+// In any of these, a view in which the node's entry is not its own gives the client no voters. A process on a copy of a
+// member's data therefore has nobody to ask.
 type MemberClient struct {
 	*Client
 	name        string

@@ -131,6 +131,7 @@ func (w *memberWorld) voterFollows(i int) {
 	view.Process = v.process
 	view.IsReplayed = v.seen >= v.replayTo
 	w.stepVoter(i, view)
+	w.stepVoter(i, Tick{}) // A startup wait may be over as soon as it is known.
 	if view.Members[holderName] != Member {
 		w.endWithinALease()
 	}

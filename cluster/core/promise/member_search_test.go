@@ -19,6 +19,7 @@ type memberSearch struct {
 	faults    []memberEvent
 	maxFaults int  // the default is 1
 	extends   bool // the holder may ask for a restart-hold
+	cancels   bool // and it may cancel that
 	forgets   bool // the log may forget a lease that is still in use
 }
 
@@ -72,7 +73,7 @@ func wantsExtension(w *memberWorld) bool { return w.holder.extendUntil != 0 }
 
 func isOrdinary(w *memberWorld) bool {
 	h, view := w.holder, w.newest()
-	return view.Longest.Compare(holderName, view.Timing, h.LatestExpiry().Sub(w.now), w.now.Before(h.extendUntil)) == Ordinary
+	return view.Longest.Classify(holderName, view.Timing, h.LatestExpiry().Sub(w.now), w.now.Before(h.extendUntil)) == Ordinary
 }
 
 func mayDeclareFailed(w *memberWorld) bool {
@@ -144,7 +145,11 @@ var memberSearches = []memberSearch{
 
 var longMemberSearches = []memberSearch{
 	{
-		name: "a restart-hold ends between two changes", extends: true,
+		name: "a voter reboots twice during a restart-hold", log: logOf(fastLease, extend, endExtension(nil)), extends: true, forgets: true,
+		faults: []memberEvent{voterReboots}, maxFaults: 2,
+	},
+	{
+		name: "a restart-hold ends between two changes", extends: true, cancels: true,
 		log: logOf(lanLease, extend, setVoters("v0", "v1"), endExtension(isOrdinary), setVoters("v1")),
 	},
 	{
@@ -229,6 +234,11 @@ func (s memberSearch) events() []memberEvent {
 		when("the holder asks for a restart-hold", func(w *memberWorld) bool { return s.extends && !wantsExtension(w) },
 			func(w *memberWorld) {
 				w.holder.extendUntil = w.now.Add(longLease)
+				w.holderFollows()
+			}),
+		when("the holder cancels its restart-hold", func(w *memberWorld) bool { return s.cancels && w.now.Before(w.holder.extendUntil) },
+			func(w *memberWorld) {
+				w.holder.extendUntil = w.now
 				w.holderFollows()
 			}),
 	}

@@ -27,7 +27,7 @@ func TestOnlyTheImmediatePredecessorIsTrusted(t *testing.T) {
 		next := origin
 		next.Opened++
 		tt.change(&next)
-		if got := origin.Precedes(next); got != tt.precedes {
+		if got := origin.PassesGrantsTo(next); got != tt.precedes {
 			t.Errorf("%s: the voter is resumed: %t, want %t", name, got, tt.precedes)
 		}
 		if err := origin.CheckAdoption(next, tt.left); !errors.Is(err, tt.wantError) {
@@ -88,9 +88,9 @@ func TestOwnClientComesFirstForAWhile(t *testing.T) {
 	for passed := time.Duration(0); passed < 2*longLease; passed += fastLease {
 		for id, node := range map[LeaseID]string{1: "v0", 2: holderName} {
 			renewal := Renewal{node, RenewRequest{LeaseID: id, Number: uint64(passed) + 1, ConfigIndex: 1}}
-			actions := m.Step(began.Add(passed), Renewals{List: []Renewal{renewal}, LogConfig: 1, MayPromise: true, OwnClientFirst: longLease})
+			actions := m.Step(began.Add(passed), Renewals{List: []Renewal{renewal}, LogConfig: 1, MayPromise: true, HoldsWithoutLease: true})
 			responds := slices.ContainsFunc(actions, func(a VoterAction) bool { _, is := a.(RenewResponse); return is })
-			if want := node == "v0" || passed > longLease; responds != want {
+			if want := node == "v0" || passed > FallbackDelay(lanLease); responds != want {
 				t.Errorf("after %v, the voter responds to %s: %t, want %t", passed, node, responds, want)
 			}
 		}

@@ -26,9 +26,8 @@ type Renewals struct {
 	LogConfig uint64
 	// MayPromise is false if the node's disk is damaged or was rolled back. It might then revive an old set of voters.
 	MayPromise bool
-	// OwnClientFirst is for how long another node's renewals are ignored when they begin. It is 0 unless this host serves addresses
-	// without a lease, which its own client should then acquire. It is finite because two such hosts need each other for a quorum.
-	OwnClientFirst time.Duration
+	// HoldsWithoutLease is true while this host serves addresses that are not granted to it.
+	HoldsWithoutLease bool
 }
 
 // SaveFailed says that a [Save] could neither store the state nor erase it. The next process would trust an outdated state.
@@ -58,6 +57,7 @@ func (MemberRenewed) voterAction() {}
 //	        grants nothing                             grants                                     grants nothing
 //
 // A process that has its predecessor's saved state has forgotten nothing, so it also grants while it is unregistered.
+// After [SaveFailed] it has forgotten everything, and the next view starts another Voter.
 type MemberVoter struct {
 	name         string
 	seed         uint64
@@ -66,16 +66,13 @@ type MemberVoter struct {
 	forgotAt     uptime.Instant // when the process lost track of earlier grants
 	view         View
 	isCurrent    bool // some view has been current
-	renewing     map[string]renewing
+	newcomers    newcomers
 }
 
-// renewing is a period in which a node has renewed without a gap of more than a lease.
-type renewing struct{ since, until uptime.Instant }
-
-// NewMemberVoter returns the voter of a process that has started now. saved is the state of a predecessor that
-// [Origin.Precedes] this process, or nil. seed is as for [NewVoter].
+// NewMemberVoter returns the voter of a process that has started now. saved is the state of its predecessor if
+// [Origin.PassesGrantsTo] permits that, or else nil. seed is as for [NewVoter].
 func NewMemberVoter(name string, now uptime.Instant, seed uint64, saved *VoterState) *MemberVoter {
-	m := &MemberVoter{name: name, seed: seed, forgotAt: now, renewing: map[string]renewing{}}
+	m := &MemberVoter{name: name, seed: seed, forgotAt: now, newcomers: newcomers{}}
 	if saved != nil {
 		m.voter = ResumeVoter(name, now, *saved)
 	}
@@ -112,7 +109,7 @@ func (m *MemberVoter) stepVoter(now uptime.Instant, event VoterEvent) []VoterAct
 }
 
 // follow starts the Voter when that is safe, and gives it the voters and the timing of a view.
-func (m *MemberVoter) follow(now uptime.Instant, view View) []VoterAction {
+func (m *MemberVoter) follow(now uptime.Instant, view View) (actions []VoterAction) {
 	m.view = view
 	m.isCurrent = m.isCurrent || view.isCurrent()
 	switch {
@@ -126,11 +123,12 @@ func (m *MemberVoter) follow(now uptime.Instant, view View) []VoterAction {
 	// neither, but a view that names this process was committed after it started.
 	if m.voter == nil && m.registration != Unregistered {
 		m.voter = NewVoter(m.name, m.forgotAt, m.seed, view.Timing, view.Longest.Granted())
+		actions = m.voter.storeInitialMaxLease(view.Longest.Disk)
 	}
 	if !m.isCurrent {
-		return m.stepVoter(now, view.Voters)
+		return append(m.stepVoter(now, view.Voters), actions...)
 	}
-	return m.stepVoter(now, Batch[VoterEvent]{TimingChanged{view.Timing}, view.Voters})
+	return append(m.stepVoter(now, Batch[VoterEvent]{TimingChanged{view.Timing}, view.Voters}), actions...)
 }
 
 // handleRenewals passes the admissible requests to the Voter, all in one step. During a burst of changes, a step for each would
@@ -142,11 +140,11 @@ func (m *MemberVoter) handleRenewals(now uptime.Instant, renewals Renewals) (act
 			continue // The lease of a removed node must expire even if that node never learns of its removal.
 		}
 		actions = append(actions, MemberRenewed{Node: r.Node, LeaseID: r.Request.LeaseID, Lease: r.Request.Lease})
-		renewingFor := m.noteRenewal(now, r.Node)
-		if r.Node != m.name && renewals.OwnClientFirst != 0 && renewingFor <= renewals.OwnClientFirst {
+		isNewcomer := m.newcomers.note(now, r.Node, m.view.Timing.Lease)
+		if isNewcomer && renewals.HoldsWithoutLease && r.Node != m.name {
 			continue
 		}
-		if m.isCurrent {
+		if m.isCurrent { // An older view may lack a slower profile or a restart-hold. The disk still covers what is granted.
 			r.Request = m.view.Longest.limit(r)
 		}
 		requests = append(requests, r.Request)
@@ -161,17 +159,6 @@ func (m *MemberVoter) handleRenewals(now uptime.Instant, renewals Renewals) (act
 func (m *MemberVoter) isMember(node string) bool {
 	membership := m.view.Members[node]
 	return membership == Member || (membership == Stranger && !m.isCurrent)
-}
-
-// noteRenewal returns for how long a node has been renewing.
-func (m *MemberVoter) noteRenewal(now uptime.Instant, node string) time.Duration {
-	period := m.renewing[node]
-	if now.Sub(period.until) > m.view.Timing.Lease {
-		period.since = now
-	}
-	period.until = now
-	m.renewing[node] = period
-	return now.Sub(period.since)
 }
 
 // Deadline returns when the next [Tick] is due, or [uptime.Never].

@@ -28,14 +28,14 @@ type Origin struct {
 	Opened    uint64 // how many processes have used the data directory, this one included
 }
 
-// Precedes reports whether next may resume the [VoterState] of this process. A process in between may have used another store,
+// PassesGrantsTo reports whether next may resume the [VoterState] of this process. A process in between may have used another store,
 // and have granted what this state does not show.
-func (o Origin) Precedes(next Origin) bool {
+func (o Origin) PassesGrantsTo(next Origin) bool {
 	return o.compareClocks(next) == nil && o.DataDirID == next.DataDirID && o.Opened+1 == next.Opened
 }
 
 // CheckAdoption returns an error unless next may resume the [ClientState] of this process, of whose lease the given time is left.
-// Only the clocks are compared, because a restart-hold can be read only once.
+// Only the clocks are compared. No process can have come in between, because the first to read a restart-hold deletes it.
 func (o Origin) CheckAdoption(next Origin, left time.Duration) error {
 	if err := o.compareClocks(next); err != nil {
 		return err

@@ -12,11 +12,11 @@ import (
 // changes only one at a time. Quorums that are two changes apart need not. No address may therefore be held under a configuration
 // any more when the change after the next one begins:
 //
-//	 1. change to B begins    2. B is committed                      change to C may begin
-//	----------+----------------------+----------------------------------------+------------> time
-//	          |  each voter stores B |<---------- the longest lease --------->|
-//	          |  and stops renewing  |  3. clients switch to B, and keep      |
-//	          |  under A             |     their grants from A until they end |
+//	 1. the change to B begins        B is committed                    the change to C may begin
+//	----------+-----------------------------+---------------------------------------+-----------> time
+//	          |  2. each voter stores B,    |<--------- the longest lease --------->|
+//	          |     and stops renewing      |  3. clients switch to B, and keep     |
+//	          |     under A                 |     their grants from A until they end|
 //
 // A commit means that a quorum of B has stored it. That quorum shares a voter with every quorum of A, so no lease under A is
 // renewed after the commit, and the longest lease later there is none.
@@ -89,12 +89,17 @@ func (v *Voter) setVoters(voters VotersCommitted) {
 	}
 }
 
-// refuseConfig handles a request that counts on another configuration than the log's. If that is a newer one, the request gets no
-// response: this node may have been removed, and another host may now vote under its name.
-func (v *Voter) refuseConfig(r RenewRequest) {
-	if r.ConfigIndex < v.logConfig {
+// acceptConfig reports whether a request counts on the log's configuration. While that is uncommitted, no client knows it, so this
+// voter renews nothing.
+func (v *Voter) acceptConfig(r RenewRequest) bool {
+	switch {
+	case r.ConfigIndex < v.logConfig:
 		v.outdated = append(v.outdated, SendVoters{To: r.LeaseID, Voters: v.voters})
+		return false
+	case r.ConfigIndex > v.logConfig:
+		return false // This node may have been removed, and another host may now vote under its name.
 	}
+	return true
 }
 
 // 3. A client counts its quorum among the newest committed voters that it knows.
@@ -130,6 +135,11 @@ func (c *Client) setVoters(voters VotersCommitted) {
 			usedBits |= lowestFree
 		}
 	}
+}
+
+// grantedUntil returns until when an address is safe to hold. expiry is that of its grants from the current voters.
+func (a *address) grantedUntil(expiry uptime.Instant) uptime.Instant {
+	return max(expiry, a.carriedUntil)
 }
 
 // dropCarriedGrants stops relying on the grants of the previous voters, because one of them may have ended its session.
