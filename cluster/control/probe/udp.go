@@ -47,15 +47,16 @@ func (p *UDP) Unreachable() []string {
 	return p.unreachable
 }
 
-// Returned returns the members whose datagrams arrive although the log does not have them as running, sorted. Only a voter
-// can tell, because a learner also counts the responses of a node that has stopped renewing.
+// Returned returns the members whose datagrams arrive although they are not expected, because the log has them as stopped or
+// restarting, sorted. Only a voter can tell, because a learner also counts the responses of a node that has stopped renewing.
 func (p *UDP) Returned() (members []string) {
 	view, now := p.opts.Replica.View(), p.opts.Clock.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for name, node := range view.Nodes {
 		at, hasSent := p.lastReceived[name]
-		if hasSent && view.Votes(p.opts.Node) && !node.Live() && !node.Leaving && name != p.opts.Node && now.Sub(at) < health.UDPTimeout(view) {
+		isUnexpected := name != p.opts.Node && !isTarget(view, p.opts.Node, name) && !node.Leaving
+		if isUnexpected && hasSent && view.Votes(p.opts.Node) && now.Sub(at) < health.UDPTimeout(view) {
 			members = append(members, name)
 		}
 	}

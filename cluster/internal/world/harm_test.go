@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -476,4 +477,24 @@ func lastMove(at *Host, since time.Time) (move state.Event) {
 		}
 	}
 	return move
+}
+
+// The leader hears nothing from a holder that has restarted under a restart-hold, but the witness does. The leader must give way
+// before the hold ends, or it would declare the holder failed.
+func TestPathCutDuringARestartHold(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web()), func(w *World) {
+		a, b := w.Host("a"), w.Host("b")
+		w.Sleep(placementTime)
+		upgrade(w, a)
+		w.Sleep(time.Second)
+		if leader := w.awaitLeader(); leader != b {
+			w.Fail("%s leads, want b", leader.Name)
+		}
+		w.CutPath(a, b)
+		cutAt := time.Now()
+		w.stays("g1", a, 20*time.Second)
+		if slices.ContainsFunc(eventsAt(b, cutAt), func(e *state.Event) bool { return e.Kind == state.EventLost }) {
+			w.Fail("the holder was declared failed")
+		}
+	})
 }
