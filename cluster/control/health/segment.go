@@ -67,25 +67,35 @@ func isLossy(reports map[string]Report, iface, a, b string) bool {
 	return aHearsSome || bHearsSome || aMissesSome != bMissesSome
 }
 
-// LosesFramesAlone reports whether this node loses some of the hellos to or from each of its peers on an interface, while two of
-// them lose none. With fewer peers, either end of a link may be at fault.
+// LosesFramesAlone reports whether this node loses hellos to or from each of its peers on an interface, and one of those peers loses
+// none with any other host. Without a third host, either end of a link may be at fault.
 func (c Cluster) LosesFramesAlone(iface string, peers []string) bool {
-	if len(peers) < 2 {
-		return false
-	}
-	own := c.Own().LossyHellos[iface]
+	var lossy []string
 	for _, peer := range peers {
-		if !own[peer] && !c.Report(peer).LossyHellos[iface][c.Self] {
+		hearsSome, missesSome := c.Own().LossyHellos[iface][peer]
+		isSomeHeard, isSomeMissed := c.Report(peer).LossyHellos[iface][c.Self]
+		if !missesSome && !isSomeMissed {
 			return false
 		}
-	}
-	reports := c.Current()
-	for i, a := range peers {
-		for _, b := range peers[:i] {
-			if ReceivesHellos(reports, iface, a, b) && ReceivesHellos(reports, iface, b, a) && !isLossy(reports, iface, a, b) {
-				return true
-			}
+		if hearsSome || isSomeHeard { // A link that passes nothing may merely filter the hellos.
+			lossy = append(lossy, peer)
 		}
 	}
-	return false
+	return slices.ContainsFunc(lossy, func(peer string) bool { return c.isOtherwiseClean(iface, peer) })
+}
+
+// isOtherwiseClean reports whether a peer receives all hellos of some third host, and has no lossy link to any.
+func (c Cluster) isOtherwiseClean(iface, peer string) (isClean bool) {
+	lossy := c.Report(peer).LossyHellos[iface]
+	for third, report := range c.Reports() {
+		if _, sends := report.MissingHellos[iface]; !sends || third == c.Self || third == peer || c.State.Nodes[third] == nil {
+			continue
+		}
+		hearsSome, missesSome := lossy[third]
+		if hearsSome || (c.IsCurrent(third) && report.LossyHellos[iface][peer]) {
+			return false
+		}
+		isClean = isClean || !missesSome
+	}
+	return isClean
 }

@@ -59,13 +59,15 @@ func TestHolderWithABadCableIsReplaced(t *testing.T) {
 // A loss that all hosts share says nothing against the holder.
 func TestBadSwitchMovesNothing(t *testing.T) {
 	need.Time(t)
-	Play(t, Setup{Hosts: 3, Spec: specOf(web())}, func(w *World) {
-		w.Sleep(placementTime)
-		for _, h := range w.hosts {
-			w.DamageCable(h, serviceNetwork, 0.07)
-		}
-		w.stays("g1", w.Host("a"), 3*time.Minute)
-	})
+	for hosts, loss := range map[int]float64{3: 0.07, 6: 0.1} { // At these rates, some links look clean by chance.
+		Play(t, Setup{Hosts: hosts, Spec: specOf(web())}, func(w *World) {
+			w.Sleep(placementTime)
+			for _, h := range w.hosts {
+				w.DamageCable(h, serviceNetwork, loss)
+			}
+			w.stays("g1", w.Host("a"), 3*time.Minute)
+		})
+	}
 }
 
 // A preferred host does not take a group back while it can tell, without the address, that its service is still broken.
