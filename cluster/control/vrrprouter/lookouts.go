@@ -48,6 +48,8 @@ func (m *Manager) syncPosts(view *state.State) {
 		}
 		m.posts[name] = p
 		p.lookout = newLookout(configOf(g, source, AdvertPriority(view, g, 0)), time.Now())
+		// A member that is MASTER stays so when the specification changes, so that is no reason to doubt what was known.
+		p.isCleared = old != nil && old.group != g && old.conn != nil && !old.conn.IsLost() && old.isClear(time.Now())
 		if err == nil { // The router reports errors, once it has to start.
 			socket := vrrp.ConnConfig{Interface: g.Interface, VRID: g.VRRP.RouterID, Source: source}
 			p.conn, _ = m.listen(socket, func(_ platform.VRRPSocket, packet vrrp.Packet) bool { return m.overhear(p, packet) })

@@ -500,3 +500,17 @@ func TestPathCutDuringARestartHold(t *testing.T) {
 		}
 	})
 }
+
+// The holder stays MASTER when its vrrp section changes, so its successor has no reason to start listening all over again.
+func TestFailoverRightAfterAChangeOfTheVRRPSection(t *testing.T) {
+	const unicast = "vrrp: {virtual_router_id: %d, unicast_peers: [10.0.1.200]}" // The standby hears no advert of the holder.
+	Play(t, withWitness(serviceNetwork, web(fmt.Sprintf(unicast, 51))), func(w *World) {
+		w.expect(failover)
+		a, b := w.Host("a"), w.Host("b")
+		w.Sleep(settleTimeout)
+		w.CutDirection([]*Host{a}, []*Host{b})
+		mustCall(b, withWitness(serviceNetwork, web(fmt.Sprintf(unicast, 52))).specification())
+		a.PowerOff()
+		w.awaitHolder("g1", b, 2*time.Second)
+	})
+}
