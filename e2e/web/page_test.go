@@ -18,15 +18,16 @@ import (
 )
 
 // viewport sets the width of the window and the preferred colour scheme.
-func viewport(width int64, dark bool) chromedp.Action {
-	scheme := "light"
+func viewport(ctx context.Context, width int64, dark bool) error {
+	scheme := &emulation.MediaFeature{Name: "prefers-color-scheme", Value: "light"}
 	if dark {
-		scheme = "dark"
+		scheme.Value = "dark"
 	}
-	return chromedp.Tasks{
-		chromedp.EmulateViewport(width, 900),
-		emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}),
+	media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{scheme}}
+	if _, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, media); err != nil {
+		return err
 	}
+	return chromedp.Do(ctx, chromedp.EmulateViewport(width, 900))
 }
 
 // The status page follows a cluster through node failures, and the downtime that it shows agrees with a client's.
@@ -74,8 +75,8 @@ const readOutage = `['h1', 'dd strong'].map(selector => document.querySelector(s
 // the focus and the key.
 func openOutage(ctx context.Context) (heading, downtime string, err error) {
 	err = harness.Await(ctx, "the page of the outage is open", func(ctx context.Context) error {
-		var texts [2]string
-		if err := chromedp.Run(ctx, chromedp.Evaluate(readOutage, &texts)); err != nil {
+		texts, err := chromedp.Run(ctx, chromedp.Evaluate[[2]string](readOutage))
+		if err != nil {
 			return err
 		}
 		heading = texts[0]
@@ -83,11 +84,10 @@ func openOutage(ctx context.Context) (heading, downtime string, err error) {
 		if downtime != "" {
 			return nil
 		}
-		var focused bool
-		err := chromedp.Run(ctx, chromedp.Evaluate(focusOutage, &focused))
+		focused, err := chromedp.Run(ctx, chromedp.Evaluate[bool](focusOutage))
 		if focused {
 			// Another key press would restart the navigation, so give it some time.
-			err = chromedp.Run(ctx, chromedp.KeyEvent(kb.Enter), chromedp.Sleep(500*time.Millisecond))
+			err = chromedp.Do(ctx, chromedp.KeyEvent(kb.Enter), chromedp.Sleep(500*time.Millisecond))
 		}
 		return errors.Join(fmt.Errorf("the heading is %q", heading), err)
 	})
@@ -117,25 +117,20 @@ func compareOutage(t *testing.T, ctx context.Context, seen probe.Outage) {
 // awaitHeading waits until the page's heading contains want. It navigates to url first, unless url is empty.
 func awaitHeading(t *testing.T, ctx context.Context, url, want string) {
 	t.Helper()
-	var got string
-	open := chromedp.Tasks{}
 	if url != "" {
-		open = append(open, chromedp.Navigate(url))
-	}
-	err := chromedp.Run(ctx, open, chromedp.ActionFunc(func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
-		defer cancel()
-		for {
-			err := chromedp.Evaluate("document.querySelector('h1')?.textContent ?? ''", &got).Do(ctx)
-			if err != nil || strings.Contains(got, want) {
-				return err
-			}
-			if err := chromedp.Sleep(50 * time.Millisecond).Do(ctx); err != nil {
-				return err
-			}
+		if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
+			t.Fatal(err)
 		}
-	}))
-	if err != nil {
-		t.Fatalf("heading = %q, want it to contain %q: %v", got, want, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	for {
+		got, err := chromedp.Run(ctx, chromedp.Evaluate[string]("document.querySelector('h1')?.textContent ?? ''"))
+		if err == nil && strings.Contains(got, want) {
+			return
+		}
+		if err := errors.Join(err, chromedp.Do(ctx, chromedp.Sleep(50*time.Millisecond))); err != nil {
+			t.Fatalf("heading = %q, want it to contain %q: %v", got, want, err)
+		}
 	}
 }

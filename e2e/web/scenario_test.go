@@ -117,7 +117,7 @@ func browser(t *testing.T) context.Context {
 		// The kernel kills the browser when the thread that started it exits. Lock this one, because the lab discards
 		// threads that have entered a namespace.
 		runtime.LockOSThread()
-		started <- chromedp.Run(ctx)
+		started <- chromedp.Do(ctx)
 		<-allocated.Done()
 	}()
 	if err := <-started; err != nil {
@@ -137,9 +137,12 @@ func shoot(t *testing.T, ctx context.Context, name string, width int64, dark boo
 	if screenshotDir == "" {
 		return
 	}
-	var png []byte
-	if err := chromedp.Run(ctx, viewport(width, dark), chromedp.Sleep(200*time.Millisecond),
-		chromedp.FullScreenshot(&png, 100)); err != nil {
+	if err := viewport(ctx, width, dark); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(200 * time.Millisecond) // The page is laid out again.
+	png, err := chromedp.Run(ctx, chromedp.FullScreenshot(100))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(screenshotDir, name+".png"), png, 0o644); err != nil {
