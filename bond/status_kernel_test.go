@@ -234,7 +234,7 @@ func TestKernelWatch(t *testing.T) {
 	applied := make(chan error, 1)
 	go func() {
 		applied <- h.in(func() error {
-			_, _, err := Apply(ctx, Config{Name: "bond0", Members: []Member{{Name: "eth0"}, {Name: "eth1"}}, MIIMon: ptr(20)})
+			_, _, err := Apply(ctx, Config{Name: "bond0", Members: []Member{{Name: "eth0"}, {Name: "eth1"}}, MIIMon: new(20)})
 			return err
 		})
 	}()
@@ -281,8 +281,6 @@ func TestKernelFailover(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
-
-func ptr[T any](v T) *T { return &v }
 
 // ReadAll finds the links below VLANs and macvlans, and bonds that were not named.
 func TestKernelReadAll(t *testing.T) {

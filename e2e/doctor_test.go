@@ -22,8 +22,7 @@ func (s *scenario) runDoctor(n *harness.Node) (found []doctor.Finding, code int)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		code = exit.ExitCode()
 	} else {
 		s.Must(err)

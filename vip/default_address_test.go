@@ -61,7 +61,7 @@ func TestDefaultAddress(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			nstest.Enter(t)
-			for _, command := range strings.Split(strings.TrimSpace(tt.commands), "\n") {
+			for command := range strings.SplitSeq(strings.TrimSpace(tt.commands), "\n") {
 				run(t, command)
 			}
 			got, err := DefaultAddress(func(ip netip.Addr) bool { return ip == netip.MustParseAddr("10.1.0.101") })

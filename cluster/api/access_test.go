@@ -136,8 +136,6 @@ func serveToAllUsers(t *testing.T, access Access) (socket string, callers chan s
 	return socket, callers
 }
 
-func id(n uint32) *uint32 { return &n }
-
 const otherUser = 54321 // a user ID without a name
 
 func TestWhoMayCommand(t *testing.T) {
@@ -151,7 +149,7 @@ func TestWhoMayCommand(t *testing.T) {
 	inGroups := func(primary uint32, others ...uint32) syscall.Credential {
 		return syscall.Credential{Uid: otherUser, Gid: primary, Groups: others}
 	}
-	group := Access{Mode: 0o666, CommandGroup: id(7000), CommandGroupName: "vipadmin"}
+	group := Access{Mode: 0o666, CommandGroup: new(uint32(7000)), CommandGroupName: "vipadmin"}
 	for _, c := range []struct {
 		name   string
 		access Access
@@ -163,8 +161,8 @@ func TestWhoMayCommand(t *testing.T) {
 		{"another user without access", Access{}, inGroups(otherUser), "spec: permission denied\n", ""},
 		{"another user", Access{Mode: 0o666}, inGroups(otherUser), withoutGroup, ""},
 		{"root's group", Access{}, inGroups(0), withoutGroup, ""},
-		{"owner of the socket", Access{Mode: 0o600, Owner: id(otherUser)}, inGroups(otherUser), withoutGroup, ""},
-		{"group of the socket", Access{Group: id(7000)}, inGroups(otherUser, 7000), withoutGroup, ""},
+		{"owner of the socket", Access{Mode: 0o600, Owner: new(uint32(otherUser))}, inGroups(otherUser), withoutGroup, ""},
+		{"group of the socket", Access{Group: new(uint32(7000))}, inGroups(otherUser, 7000), withoutGroup, ""},
 		{"command group", group, inGroups(otherUser, 8000, 7000), fullAccess, "54321 54321"},
 		{"command group as the primary group", group, inGroups(7000), fullAccess, "54321 54321"},
 		{"another group", group, inGroups(otherUser, 8000), withGroup, ""},
@@ -186,7 +184,7 @@ func TestWhoMayCommand(t *testing.T) {
 }
 
 func TestSocketOwnerAndMode(t *testing.T) {
-	socket, _ := serveToAllUsers(t, Access{Mode: 0o620, Owner: id(otherUser), Group: id(7000)})
+	socket, _ := serveToAllUsers(t, Access{Mode: 0o620, Owner: new(uint32(otherUser)), Group: new(uint32(7000))})
 	info, err := os.Stat(socket)
 	check(t, err)
 	stat := info.Sys().(*syscall.Stat_t)
@@ -223,7 +221,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 }
 
 func TestReadOnlyConnectionsAreBounded(t *testing.T) {
-	socket, _ := serveToAllUsers(t, Access{OnlyUser: id(uint32(os.Geteuid()))})
+	socket, _ := serveToAllUsers(t, Access{OnlyUser: new(uint32(os.Geteuid()))})
 	var open []net.Conn
 	for range maxReadOnlyConnections + 1 {
 		conn, err := net.Dial("unix", socket)

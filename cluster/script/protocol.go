@@ -43,8 +43,7 @@ func failureOf(err error) *failure {
 		CannotRun:  errors.Is(err, ErrCannotRun),
 		LeaseEnded: errors.Is(err, ErrLeaseEnded),
 	}
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		f.Status = exit.ExitCode()
 	}
 	return f

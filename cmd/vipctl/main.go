@@ -167,8 +167,7 @@ func (c *ctl) report(cmd *cobra.Command, err error) int {
 	if err == nil {
 		return exitDone
 	}
-	var exit exitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[exitError](err); ok {
 		c.report(cmd, exit.error)
 		return exit.code
 	}

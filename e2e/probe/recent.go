@@ -25,9 +25,9 @@ func (p *Probe) Outages(addr netip.Addr, beyond time.Time) []Outage {
 	rec, blocks := p.rec.parts()
 	i := slices.Index(rec.Addrs, addr)
 	var events []Event
-	for b := len(blocks) - 1; b >= 0; b-- {
+	for _, block := range slices.Backward(blocks) {
 		begun := false
-		for _, e := range blocks[b] {
+		for _, e := range block {
 			if int(e.Addr) == i && rec.counts(&e, Echo) {
 				events = append(events, e)
 				begun = begun || e.Received < beyond.UnixNano()

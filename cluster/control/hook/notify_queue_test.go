@@ -33,7 +33,7 @@ func TestQueue(t *testing.T) {
 			var q queue
 			var runs []string
 			running := false
-			for _, word := range strings.Fields(tt.in) {
+			for word := range strings.FieldsSeq(tt.in) {
 				var next *transition
 				if word == "." {
 					running = false

@@ -55,8 +55,8 @@ func reword(v reflect.Value) {
 			v.SetString("other words")
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			reword(v.Field(i))
+		for _, field := range v.Fields() {
+			reword(field)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {

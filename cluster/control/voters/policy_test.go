@@ -15,10 +15,10 @@ import (
 func parse(t testing.TB, text string) []Member {
 	t.Helper()
 	var members []Member
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		name, traits, _ := strings.Cut(word, ":")
 		m := Member{Name: name}
-		for _, trait := range strings.Split(traits, ",") {
+		for trait := range strings.SplitSeq(traits, ",") {
 			switch trait {
 			case "votes":
 				m.IsVoter = true

@@ -17,7 +17,7 @@ import (
 // ips parses a list of host numbers, such as "1 2", into addresses in 10.0.0.0/24.
 func ips(numbers string) []netip.Addr {
 	var list []netip.Addr
-	for _, n := range strings.Fields(numbers) {
+	for n := range strings.FieldsSeq(numbers) {
 		list = append(list, netip.MustParseAddr("10.0.0."+n))
 	}
 	return list

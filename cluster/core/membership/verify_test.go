@@ -66,7 +66,7 @@ func TestEnoughResponded(t *testing.T) {
 		{"abcde", "de", false},
 	} {
 		var pending []storage.Peer
-		for _, name := range strings.Split(tt.pending, "") {
+		for name := range strings.SplitSeq(tt.pending, "") {
 			pending = append(pending, storage.Peer{Name: name})
 		}
 		if got := enoughResponded(strings.Split(tt.voters, ""), "a", pending); got != tt.want {

@@ -78,8 +78,7 @@ func deepCopy(v reflect.Value, known map[unsafe.Pointer]reflect.Value) reflect.V
 	case reflect.Struct:
 		c := reflect.New(v.Type()).Elem()
 		c.Set(v)
-		for i := range c.NumField() {
-			f := c.Field(i)
+		for _, f := range c.Fields() {
 			f = reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem() // gives access to an unexported field
 			f.Set(deepCopy(f, known))
 		}

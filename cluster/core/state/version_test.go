@@ -35,7 +35,7 @@ func TestEachFieldHasItsVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	known := strings.Split(string(want), "\n")
-	for _, line := range strings.Split(got.String(), "\n") {
+	for line := range strings.SplitSeq(got.String(), "\n") {
 		if !slices.Contains(known, line) {
 			t.Errorf("%s: not in %s. A field added after a release needs a new version in version.go (MinVersion, "+
 				"CommandVersion), or nodes of that release will stop; then run this test with -update", line, file)

@@ -27,8 +27,8 @@ func TestAccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := api.Access{
-		Mode: 0o666, Owner: ptr(uint32(0)), Group: ptr(uint32(4711)),
-		CommandGroup: ptr(uint32(0)), CommandGroupName: "root",
+		Mode: 0o666, Owner: new(uint32(0)), Group: new(uint32(4711)),
+		CommandGroup: new(uint32(0)), CommandGroupName: "root",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("access (-want +got):\n%s", diff)

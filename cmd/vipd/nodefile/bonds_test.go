@@ -9,8 +9,6 @@ import (
 	"vipd/bond"
 )
 
-func ptr[T any](v T) *T { return &v }
-
 func TestBond(t *testing.T) {
 	f, err := Parse("f", []byte(`
 bonds:
@@ -41,15 +39,15 @@ bonds:
 	}
 	want := []bond.Config{
 		{
-			Name: "bond0", Mode: "active-backup", Members: []bond.Member{{Name: "eth0"}, {Name: "eth1", Prio: ptr(-3)}},
-			MIIMon: ptr(100), UpDelay: ptr(1000), DownDelay: ptr(200), Manage: true,
+			Name: "bond0", Mode: "active-backup", Members: []bond.Member{{Name: "eth0"}, {Name: "eth1", Prio: new(-3)}},
+			MIIMon: new(100), UpDelay: new(1000), DownDelay: new(200), Manage: true,
 			Addresses: []netip.Prefix{netip.MustParsePrefix("192.168.1.10/24")},
 			Gateway:   netip.MustParseAddr("192.168.1.1"),
 		},
 		{Name: "bond1", Mode: "802.3ad", Members: []bond.Member{{Name: "eth2"}}, LACPRate: "fast"},
-		{Name: "bond2", Mode: "balance-tlb", Members: []bond.Member{{Name: "eth3"}}, LPInterval: ptr(60)},
+		{Name: "bond2", Mode: "balance-tlb", Members: []bond.Member{{Name: "eth3"}}, LPInterval: new(60)},
 		{
-			Name: "bond3", Members: []bond.Member{{Name: "eth4"}}, ARPInterval: ptr(200),
+			Name: "bond3", Members: []bond.Member{{Name: "eth4"}}, ARPInterval: new(200),
 			ARPTargets: []netip.Addr{netip.MustParseAddr("192.168.1.1"), netip.MustParseAddr("192.168.1.2")},
 		},
 	}

@@ -289,8 +289,7 @@ func TestReferenceExplainsEveryKey(t *testing.T) {
 // with the dash of a list.
 func keysOf(t reflect.Type, indent string) []string {
 	var keys []string
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		keys = append(keys, indent+f.Tag.Get("yaml"))
 		switch {
 		case f.Type == reflect.TypeFor[[]bond.Config]():
