@@ -53,6 +53,7 @@ func (s Status) properties() []property {
 		{"monitor", MonitorText(s)},
 		{"primary", s.Primary},
 		{"min_links", strconv.Itoa(s.MinLinks)},
+		{"uplinks", strings.Join(s.Uplinks, ", ")},
 		{"mtu", strconv.Itoa(s.MTU)},
 	}
 	if s.LACP != nil {

@@ -1,7 +1,9 @@
 package bond
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 	"time"
 
 	"vipd/vip/announce"
@@ -34,9 +36,21 @@ func (m *Monitor) noteCarrier(name string, known, before, after bool) {
 	switch {
 	case !after:
 		m.endLinkTest(name)
-	case m.uses[name] != nil && (cameUp || justBooted):
+	case (cameUp || justBooted) && m.addressesFor(name) != nil:
 		m.linkTests[name] = &linkTest{since: time.Now()}
 	}
+}
+
+// addressesFor returns the addresses with which to test a link, or nil if it needs no test. The uplink of a bridge needs its own,
+// because the bridge keeps its carrier and receives the frames of its guests. The caller holds mu.
+func (m *Monitor) addressesFor(name string) []netip.Addr {
+	ips := m.uses[name]
+	for _, used := range slices.Sorted(maps.Keys(m.uses)) {
+		if slices.ContainsFunc(m.statuses.withBelow(used), func(s Status) bool { return slices.Contains(s.Uplinks, name) }) {
+			ips = slices.Concat(ips, m.uses[used])
+		}
+	}
+	return ips
 }
 
 // runLinkTests ends the tests that have passed, timed out or failed to run, and sends probes for the others. It returns
@@ -46,7 +60,7 @@ func (m *Monitor) runLinkTests() time.Duration {
 	again := linkInterval
 	ended := false
 	for name, test := range m.linkTests {
-		received, err := test.probe(name, m.uses[name])
+		received, err := test.probe(name, m.addressesFor(name))
 		if err != nil {
 			m.log.Info("cannot test whether a link passes frames", "link", name, "error", err)
 		}

@@ -17,14 +17,17 @@ type Monitor struct {
 	reader LinkReader
 	store  Store
 
-	changing  sync.Mutex              // held while bonds are changed
-	reading   sync.Mutex              // held while links are read
+	changing sync.Mutex // held while bonds are changed
+
+	reading   sync.Mutex // held while links are read, and guards the following field
+	peerPorts []string   // the ports of bridges that have led to other hosts of the cluster
+
 	mu        sync.Mutex              // guards the following fields
 	configs   map[string]Config       // the node file's bonds
 	problems  map[string]string       // the reason why a bond differs from the node file
 	uses      map[string][]netip.Addr // interfaces that groups use, with some of the addresses there
 	linkTests map[string]*linkTest    // links that have received no frame since they got their carrier
-	statuses  map[string]Status
+	statuses  stack
 	events    []LinkEvent // oldest first
 	onChange  func(moved []string)
 }
@@ -36,7 +39,7 @@ func NewMonitor(log *slog.Logger, reader LinkReader) *Monitor {
 		reader:    reader,
 		configs:   map[string]Config{},
 		problems:  map[string]string{},
-		statuses:  map[string]Status{},
+		statuses:  stack{},
 		uses:      map[string][]netip.Addr{},
 		linkTests: map[string]*linkTest{},
 		onChange:  func([]string) {},
@@ -123,10 +126,11 @@ func (m *Monitor) concerns(link string, bundled bool) bool {
 func (m *Monitor) Refresh() error {
 	m.reading.Lock()
 	defer m.reading.Unlock()
-	now, err := m.reader.All(m.names()...)
+	now, err := m.reader.All(append(m.names(), m.peerPorts...)...)
 	if err != nil {
 		return err
 	}
+	m.addPeerPorts(now)
 	if changed, moved := m.update(now); changed {
 		m.notify(moved)
 	}
@@ -147,8 +151,8 @@ func (m *Monitor) names() []string {
 	return slices.AppendSeq(slices.Collect(maps.Keys(m.uses)), maps.Keys(m.configs))
 }
 
-// Health returns the health of an interface. If the interface is not watched, for example a virtual MAC on a bond,
-// Health reads its state now. If that fails, it reports no problem.
+// Health returns the health of an interface, which is that of its way out of the host. If the interface is not watched, for
+// example a virtual MAC on a bond, Health reads its state now. If that fails, it reports no problem.
 func (m *Monitor) Health(name string) Health {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -160,14 +164,13 @@ func (m *Monitor) Health(name string) Health {
 			return Health{Link: name}
 		}
 	}
-	health := m.health(s)
-	if below, ok := m.statuses[s.Lower]; ok && !health.Dead {
-		health = m.health(below)
-	}
-	if test, ok := m.linkTests[name]; ok && !health.Dead && time.Since(test.since) < linkTestTimeout {
-		health.NoTraffic = max(time.Since(test.since), 1)
-	}
-	return health
+	return m.statuses.health(s, func(s Status) Health {
+		health := m.health(s)
+		if test, ok := m.linkTests[s.Name]; ok && !health.Dead && time.Since(test.since) < linkTestTimeout {
+			health.NoTraffic = max(time.Since(test.since), 1)
+		}
+		return health
+	})
 }
 
 // Status returns the state of a link. Bonds and teams are always watched. Other links may be read now.
@@ -194,6 +197,7 @@ func (m *Monitor) health(s Status) Health {
 type MonitoredLink struct {
 	Status
 	Health  Health
+	Below   []string    // the links through which its frames leave the host
 	InFile  bool        // it is a bond in the node file
 	Problem string      // why the bond differs from the node file; empty if it matches
 	Events  []LinkEvent // oldest first
@@ -206,6 +210,7 @@ func (m *Monitor) Links() []MonitoredLink {
 	var links []MonitoredLink
 	for _, name := range slices.Sorted(maps.Keys(m.statuses)) {
 		link := MonitoredLink{Status: m.statuses[name], Health: m.health(m.statuses[name]), Problem: m.problems[name]}
+		link.Below = m.statuses.below(name)
 		_, link.InFile = m.configs[name]
 		if link.Problem == "" {
 			link.Problem = missingMembers(m.configs[name], link.Status)
@@ -245,13 +250,16 @@ type LinkEvent struct {
 }
 
 // update replaces the known state of the links. moved lists those whose addresses must be announced again.
-func (m *Monitor) update(now map[string]Status) (changed bool, moved []string) {
+func (m *Monitor) update(now stack) (changed bool, moved []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	watched := maps.Clone(m.statuses)
+	previous := m.statuses
+	m.statuses = now
+	watched := stack{}
+	maps.Copy(watched, previous)
 	maps.Copy(watched, now)
 	for _, name := range slices.Sorted(maps.Keys(watched)) {
-		before, known := m.statuses[name]
+		before, known := previous[name]
 		after, ok := now[name]
 		if !ok {
 			after = Status{Name: name}
@@ -270,7 +278,6 @@ func (m *Monitor) update(now map[string]Status) (changed bool, moved []string) {
 			moved = append(moved, name)
 		}
 	}
-	m.statuses = now
 	return changed, moved
 }
 
@@ -297,10 +304,12 @@ type LinkReader struct {
 	All func(names ...string) (map[string]Status, error)
 	// Watch behaves like the function [Watch].
 	Watch func(ctx context.Context, concerns LinkFilter, read ReadFunc) error
+	// Locate returns the forwarding database, by MAC address. It is called only if All has returned a bridge or a macvlan.
+	Locate func() (map[string]Location, error)
 }
 
 // HostLinks reads this host's links.
-var HostLinks = LinkReader{All: ReadAll, Watch: Watch}
+var HostLinks = LinkReader{All: ReadAll, Watch: Watch, Locate: locate}
 
 // NoLinks is a host without bonds and teams.
 var NoLinks = LinkReader{

@@ -124,7 +124,8 @@ func newLink(a vip.Link) (l Link, err error) {
 		names:   a.Names(),
 		master:  a.Number(unix.IFLA_MASTER),
 	}
-	if slices.Contains(stacked, l.Kind) {
+	// The index of a link in another namespace may be that of an unrelated link here.
+	if slices.Contains(stacked, l.Kind) && a.Attributes[unix.IFLA_LINK_NETNSID] == nil {
 		l.lower = a.Number(unix.IFLA_LINK)
 	}
 	if l.Kind == "bond" {

@@ -22,7 +22,10 @@ type Status struct {
 	Ours   bool   `json:"ours,omitempty"` // a bond that this package created
 	// Lower is the lowest link below a VLAN, macvlan or similar link. It is empty for others.
 	Lower string `json:"lower,omitempty"`
-	Up    bool   `json:"up"` // administratively
+	// Ports lists the ports of a bridge, and Uplinks those that lead out of the host. Both are sorted.
+	Ports   []string `json:"-"`
+	Uplinks []string `json:"uplinks,omitempty"`
+	Up      bool     `json:"up"` // administratively
 	// Carrier is true if the kernel considers the link able to pass frames.
 	Carrier bool   `json:"carrier"`
 	MAC     string `json:"mac,omitempty"`
@@ -124,9 +127,7 @@ func ReadAll(names ...string) (map[string]Status, error) {
 			return nil, err
 		}
 		found[name] = s
-		if s.Lower != "" {
-			names = append(names, s.Lower)
-		}
+		names = append(names, s.next()...)
 	}
 	return found, nil
 }
@@ -166,6 +167,9 @@ func statusFrom(name string, all linkTable) Status {
 		MAC:     self.MAC,
 		MTU:     self.MTU,
 	}
+	if s.Kind == "bridge" {
+		s.addPorts(self, all)
+	}
 	if !hasMembers(s.Kind) {
 		return s
 	}
@@ -179,20 +183,6 @@ func statusFrom(name string, all linkTable) Status {
 	}
 	slices.SortFunc(s.Members, func(a, b MemberStatus) int { return strings.Compare(a.Name, b.Name) })
 	return s
-}
-
-// lowest returns the name of the lowest link below VLANs and similar links.
-func lowest(l Link, all linkTable) string {
-	name := ""
-	for range all { // a stack cannot be deeper than the number of links, unless there is a loop
-		lower, ok := all[l.lower]
-		if !ok {
-			break
-		}
-		l = lower
-		name = lower.Name
-	}
-	return name
 }
 
 func (s *Status) addBond(self Link, all linkTable) {

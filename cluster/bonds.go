@@ -55,21 +55,21 @@ func bondStatus(v bond.MonitoredLink, groups []string, history bool) api.BondSta
 	return s
 }
 
-// groupsOn returns, for each link, the groups that have addresses on it or on an interface above it, such as a VLAN.
+// groupsOn returns, for each link, the groups that have addresses on it or on an interface above it, such as a VLAN or a bridge.
 func (n *Node) groupsOn(views []bond.MonitoredLink) map[string][]string {
 	on := map[string][]string{}
 	m := n.current()
 	if m == nil {
 		return on
 	}
-	lower := map[string]string{}
+	below := map[string][]string{}
 	for _, v := range views {
-		lower[v.Name] = v.Lower
+		below[v.Name] = v.Below
 	}
 	view := m.View()
 	for _, name := range slices.Sorted(maps.Keys(view.Groups)) {
 		for _, a := range view.Groups[name].Addresses {
-			for _, link := range []string{a.Interface, lower[a.Interface]} {
+			for _, link := range append([]string{a.Interface}, below[a.Interface]...) {
 				if !slices.Contains(on[link], name) {
 					on[link] = append(on[link], name)
 				}

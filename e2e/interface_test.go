@@ -104,7 +104,7 @@ func TestSwitchPortStopsForwarding(t *testing.T) {
 	w.step("the switch port of %s stops forwarding", n)
 	s.Must(n.Host.Cut())
 	w.awaitTakeover("web", n, web4, web6)
-	w.checkDowntime(web4, at, 3400*time.Millisecond)
+	w.checkDowntime(web4, at, silentCutLimit)
 	warned := func(want bool) func(context.Context) error {
 		return func(ctx context.Context) error {
 			status, err := api.Call(ctx, s.Nodes[0].Client, api.StatusRequest{})

@@ -180,6 +180,7 @@ func (c *Control) addHealth() {
 		Log:       o.Log,
 		Health:    c.Health,
 		Kernel:    o.Kernel,
+		Links:     o.Links,
 		OnChange:  outdated,
 	})
 	c.vipProbe = probe.NewVIP(probe.VIPOptions{

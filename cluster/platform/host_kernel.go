@@ -127,7 +127,9 @@ func (hostKernel) Tickle(ctx context.Context, interfaceName string, list connect
 }
 
 // Neighbors implements Kernel.
-func (hostKernel) Neighbors(name string) ([]netip.Addr, error) { return neighbors(name) }
+func (hostKernel) Neighbors(name string, skip func(net.HardwareAddr) bool) ([]netip.Addr, error) {
+	return neighbors(name, skip)
+}
 
 func (hostKernel) Connect(ctx context.Context, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", address)

@@ -3,6 +3,7 @@ package platform
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // neighbors returns the resolved entries of an interface's neighbour tables, the most recently updated first.
-func neighbors(name string) ([]netip.Addr, error) {
+func neighbors(name string, skip func(net.HardwareAddr) bool) ([]netip.Addr, error) {
 	link, err := netlink.LinkByName(name)
 	if err != nil {
 		return nil, fmt.Errorf("find interface %s: %w", name, err)
@@ -27,7 +28,7 @@ func neighbors(name string) ([]netip.Addr, error) {
 		netlink.NUD_PERMANENT
 	var ips []netip.Addr
 	for _, entry := range entries {
-		if ip, ok := netip.AddrFromSlice(entry.IP); ok && entry.State&resolved != 0 {
+		if ip, ok := netip.AddrFromSlice(entry.IP); ok && entry.State&resolved != 0 && !skip(entry.HardwareAddr) {
 			ips = append(ips, ip.Unmap())
 		}
 	}

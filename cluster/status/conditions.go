@@ -273,6 +273,8 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 		switch problem := report.Interfaces[iface]; {
 		case problem != "" && c.State.NeedsInterface(node.Name, iface):
 			add(condition.InterfaceDown, problem)
+		case report.NoUplink[iface] != "":
+			add(condition.SegmentIsolated, "on "+iface+", because "+report.NoUplink[iface])
 		case report.IsolatedOn[iface] > 0:
 			add(condition.SegmentIsolated, "on "+iface)
 		case slices.Contains(report.BadCables, iface):

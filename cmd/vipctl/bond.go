@@ -130,6 +130,8 @@ func kindText(b api.BondStatus) string {
 		return "interface"
 	case b.Lower != "":
 		return b.Kind + " on " + b.Lower
+	case len(b.Uplinks) > 0:
+		return b.Kind + " on " + list(b.Uplinks, maxListed)
 	case b.Mode != "":
 		return b.Kind + " " + b.Mode
 	}

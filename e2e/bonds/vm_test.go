@@ -15,7 +15,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 func TestTutorialInMachine(t *testing.T) { runInMachine(t, "^TestHostsTutorial$") }
 
-func TestLongInMachine(t *testing.T) { runInMachine(t, "^TestHosts(Faults|Diagnoses)$") }
+func TestLongInMachine(t *testing.T) { runInMachine(t, "^TestHosts(Faults|Diagnoses|BridgeOnBond)$") }
 
 func runInMachine(t *testing.T, pattern string) {
 	need.Time(t)

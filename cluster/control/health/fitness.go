@@ -139,7 +139,7 @@ func (r Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
 			h.Refused[g.Name] = "its link on " + name + " loses many frames"
 		}
 		if _, isolated := r.IsolatedOn[name]; isolated {
-			h.Refused[g.Name] = "it is isolated from the other nodes on its interface " + name
+			h.Refused[g.Name] = "it is isolated from the other nodes on its interface " + name + because(r.NoUplink[name])
 		}
 		if slices.Contains(r.LosesFrames, name) {
 			h.Damped[g.Name] = "frames get lost on " + name + " between it and the other hosts"

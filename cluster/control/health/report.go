@@ -76,6 +76,8 @@ type Report struct {
 	// NoTraffic has the interfaces that have received nothing since they got their carrier, with the seconds since
 	// then.
 	NoTraffic map[string]int `json:"no_traffic,omitempty"`
+	// NoUplink has the interfaces on a bridge whose uplinks are down, with the reason. IsolatedOn has them too.
+	NoUplink map[string]string `json:"no_uplink,omitempty"`
 	// NoIPv6 lists the interfaces that groups need for IPv6, but on which it is disabled.
 	NoIPv6 []string `json:"no_ipv6,omitempty"`
 	// Ports maps each interface that is a port of a bridge or bond to that master.

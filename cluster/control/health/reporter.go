@@ -2,6 +2,7 @@ package health
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"net/netip"
@@ -62,14 +63,15 @@ type Reporter struct {
 	stopping atomic.Bool
 
 	// The following are used only by Run.
-	basis      Cluster // from which the last report was composed
-	last       wire.Report
-	repeatAt   time.Time // the next tick
-	flaps      placement.Flaps
-	ipv6       ipv6Switches
-	blackholes blackholes
-	probeGaps  probeGaps
-	conditions probeConditions
+	basis        Cluster // from which the last report was composed
+	last         wire.Report
+	repeatAt     time.Time // the next tick
+	flaps        placement.Flaps
+	ipv6         ipv6Switches
+	uplinkLostAt map[string]time.Time // by interface
+	blackholes   blackholes
+	probeGaps    probeGaps
+	conditions   probeConditions
 }
 
 // NewReporter returns a Reporter that sends nothing until Run is called.
@@ -207,6 +209,7 @@ func (r *Reporter) addInterfaces(report *Report, used map[string][]netip.Addr) e
 	report.Interfaces = map[string]string{}
 	report.InterfaceMACs = map[string]string{}
 	report.Ports = map[string]string{}
+	report.NoUplink = map[string]string{}
 	report.NoTraffic = map[string]int{}
 	report.Degraded = map[string]DegradedLink{}
 	for _, name := range slices.Sorted(maps.Keys(used)) {
@@ -232,11 +235,28 @@ func (r *Reporter) addInterfaces(report *Report, used map[string][]netip.Addr) e
 		switch {
 		case below.Unfit:
 			report.Interfaces[name] = below.Reason
+		case below.NoUplink:
+			report.NoUplink[name] = below.Reason
 		case below.Missing > 0:
 			report.Degraded[name] = DegradedLink{Link: below.Link, Missing: below.Missing, Why: below.Reason}
 		}
 	}
+	r.isolateWithoutUplink(report, time.Now())
 	return nil
+}
+
+// isolateWithoutUplink reports the interfaces without an uplink as isolated, before the hellos show it. Unlike an unusable
+// interface, that leaves the node as a last resort, so its guests keep the addresses while all uplinks are down.
+func (r *Reporter) isolateWithoutUplink(report *Report, now time.Time) {
+	lostAt := map[string]time.Time{}
+	isolatedOn := map[string]time.Duration{}
+	maps.Copy(isolatedOn, report.IsolatedOn)
+	for name := range report.NoUplink {
+		lostAt[name] = cmp.Or(r.uplinkLostAt[name], now)
+		isolatedOn[name] = max(isolatedOn[name], now.Sub(lostAt[name]), 1)
+	}
+	r.uplinkLostAt = lostAt
+	report.IsolatedOn = isolatedOn
 }
 
 // masterOf returns the name of the bridge or bond that port belongs to, or "".

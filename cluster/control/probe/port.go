@@ -34,6 +34,7 @@ type port struct {
 	lastHello map[string]time.Time // by peer; initially the time at which its hellos were first expected
 	missing   []string             // the peers whose hellos have timed out, sorted
 	arrivals  [][]string           // the senders of the hellos that each of the last steps has found
+	noted     map[string]string    // by peer, the MAC address whose way into this host the links know
 	tie       *tie                 // nil while the hellos are conclusive
 
 	workedAt time.Time // when the port was last known to work
@@ -45,7 +46,7 @@ type port struct {
 }
 
 func newPort(iface string, socket platform.HelloSocket, now time.Time) *port {
-	return &port{iface: iface, socket: socket, lastHello: map[string]time.Time{}, workedAt: now}
+	return &port{iface: iface, socket: socket, lastHello: map[string]time.Time{}, noted: map[string]string{}, workedAt: now}
 }
 
 // updateMissing determines which of the sorted peers have timed out.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"net"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -28,7 +29,13 @@ const (
 type SegmentKernel interface {
 	Resolver
 	OpenHelloSocket(iface string) (platform.HelloSocket, error)
-	Neighbors(iface string) ([]netip.Addr, error)
+	Neighbors(iface string, skip func(net.HardwareAddr) bool) ([]netip.Addr, error)
+}
+
+// Links knows what lies below the interfaces, like [bond.Monitor].
+type Links interface {
+	NotePeers(iface string, macs []net.HardwareAddr) error
+	Guests(iface string) (isGuest func(net.HardwareAddr) bool, err error)
 }
 
 // SegmentOptions configure a Segment probe.
@@ -38,6 +45,7 @@ type SegmentOptions struct {
 	Log       *slog.Logger
 	Health    *health.Store
 	Kernel    SegmentKernel
+	Links     Links
 	// OnChange is called when the result of Segment.Status has changed. It must not block.
 	OnChange func()
 }
@@ -242,6 +250,7 @@ func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port)
 			senders = append(senders, peer)
 		}
 	}
+	s.noteNewSenders(cluster, p, senders)
 	p.recordArrivals(senders)
 	segment := segmentOn(cluster, p.iface)
 	delete(segment, s.opts.Node)
@@ -272,135 +281,29 @@ func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port)
 	return false
 }
 
-// breakTie probes hosts outside the cluster through a port, and compares the result with those of the peers.
-func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cluster, p *port) {
-	if p.tie == nil {
-		p.tie = &tie{since: now}
+// noteNewSenders tells the links about the senders of hellos that the port has not heard recently.
+func (s *Segment) noteNewSenders(cluster health.Cluster, p *port, senders []string) {
+	maps.DeleteFunc(p.noted, func(peer, _ string) bool { return slices.Contains(p.missing, peer) })
+	fresh := map[string]string{}
+	var macs []net.HardwareAddr
+	for _, peer := range senders {
+		text := cluster.Report(peer).InterfaceMACs[p.iface]
+		if text == p.noted[peer] {
+			continue
+		}
+		if mac, err := net.ParseMAC(text); err == nil {
+			fresh[peer] = text
+			macs = append(macs, mac)
+		}
 	}
-	reports := cluster.Current()
-	unheard := unheardStandbys(cluster, p.iface)
-	maps.DeleteFunc(reports, func(peer string, _ health.Report) bool { return slices.Contains(unheard, peer) })
-	peers := peerTests(cluster.State, reports, s.opts.Node, p.iface)
-	isSuspect := p.strikes > 0 && !p.isolated
-	if !isSuspect && !p.tie.isDue(now, peers) {
+	if len(macs) == 0 {
 		return
 	}
-	if !p.tie.test.Reached {
-		p.tie.remember(s.neighbors(cluster.State, cluster.Own(), p.iface))
+	if err := s.opts.Links.NotePeers(p.iface, macs); err != nil {
+		s.opts.Log.Debug("cannot find the uplink", "interface", p.iface, "error", err)
+		return
 	}
-	p.tie.record(now, s.firstToReply(ctx, cluster, p.iface, p.tie.targets(peers)))
-
-	peerIsConnected := slices.ContainsFunc(peers, func(test health.NeighborTest) bool { return test.Reached })
-	switch {
-	case p.tie.test.Reached:
-		p.markWorking(now)
-	case peerIsConnected || isMissedByMainPart(cluster.State, reports, s.opts.Node, p.iface):
-		p.strike()
-	case len(peers) == 0 && len(unheard) > 0 && len(p.tie.neighbors) > 0:
-		p.strike() // This holder has lost its clients, and the standby cannot say whether it has too.
-	default:
-		p.strikes = 0 // no node reaches a neighbour, so the whole network may be down
-	}
-}
-
-// unheardStandbys returns the hosts that are next in line for this node's groups on an interface, and that another voter hears
-// although this node does not.
-func unheardStandbys(cluster health.Cluster, iface string) (peers []string) {
-	view, own := cluster.State, cluster.Own()
-	for _, peer := range own.UDPUnreachable {
-		hears := func(voter string) bool {
-			report := cluster.Report(voter)
-			isHeard := cluster.IsCurrent(voter) && !slices.Contains(own.UDPUnreachable, voter)
-			return isHeard && report.Applied <= view.Index && !slices.Contains(report.UDPUnreachable, peer)
-		}
-		awaitsPeer := func(group string) bool {
-			return view.Groups[group].UsesInterface(iface) && view.Assignments[group].Place(peer) > 0
-		}
-		_, sendsHellos := cluster.Report(peer).MissingHellos[iface]
-		if sendsHellos && slices.ContainsFunc(view.Voters.Names, hears) && slices.ContainsFunc(view.AssignedTo(cluster.Self), awaitsPeer) {
-			peers = append(peers, peer)
-		}
-	}
-	return peers
-}
-
-// isMissedByMainPart reports whether a peer that shares a group with self misses its hellos and sees no tie. That peer is in
-// a main part, possibly with nodes whose reports do not reach this one.
-func isMissedByMainPart(view *state.State, reports map[string]health.Report, self, iface string) bool {
-	isIsolatedPeer := func(node string) bool {
-		_, isIsolated := reports[node].IsolatedOn[iface]
-		return isIsolated && node != self
-	}
-	for peer, report := range reports {
-		_, isTied := report.NeighborTests[iface]
-		// A peer that misses a working node as well may be the one that is cut off.
-		missing := slices.DeleteFunc(slices.Clone(report.MissingHellos[iface]), isIsolatedPeer)
-		missesOnlySelf := slices.Equal(missing, []string{self})
-		if missesOnlySelf && !isTied && !isIsolatedPeer(peer) && view.Nodes[peer].Live() && shareGroup(view, iface, self, peer) {
-			return true
-		}
-	}
-	return false
-}
-
-// peerTests returns the neighbour tests of the live peers that share a group on iface with self. Other peers may be on
-// a different network that merely has the same interface name.
-func peerTests(view *state.State, reports map[string]health.Report, self, iface string) []health.NeighborTest {
-	var tests []health.NeighborTest
-	for _, peer := range slices.Sorted(maps.Keys(reports)) {
-		test, tied := reports[peer].NeighborTests[iface]
-		if tied && peer != self && view.Nodes[peer].Live() && shareGroup(view, iface, self, peer) {
-			tests = append(tests, test)
-		}
-	}
-	return tests
-}
-
-// shareGroup reports whether both nodes may hold some group that has an address on iface.
-func shareGroup(view *state.State, iface, a, b string) bool {
-	nodeA, nodeB := view.Nodes[a], view.Nodes[b]
-	for _, group := range view.Groups {
-		if group.UsesInterface(iface) && group.Allows(nodeA) && group.Allows(nodeB) {
-			return true
-		}
-	}
-	return false
-}
-
-// neighbors returns hosts that should reply on iface: the gateways, and then the hosts that this one talked to most
-// recently. On a holder, those are its clients.
-func (s *Segment) neighbors(view *state.State, own health.Report, iface string) []netip.Addr {
-	var ips []netip.Addr
-	for _, gateway := range own.Gateways {
-		if slices.ContainsFunc(own.Networks[iface], func(network netip.Prefix) bool {
-			return network.Contains(gateway)
-		}) {
-			ips = append(ips, gateway)
-		}
-	}
-	recent, err := s.opts.Kernel.Neighbors(iface)
-	if err != nil {
-		s.opts.Log.Debug("cannot read the neighbour table", "interface", iface, "error", err)
-	}
-	return slices.DeleteFunc(append(ips, recent...), func(ip netip.Addr) bool { return view.GroupOf(ip) != nil })
-}
-
-// firstToReply probes all targets once, and returns the first one for which a host outside the cluster replies. It
-// returns the zero Addr if there is none.
-func (s *Segment) firstToReply(ctx context.Context, cluster health.Cluster, iface string, targets []netip.Addr) netip.Addr {
-	members := cluster.MACs()
-	for _, family := range byFamily(targets) {
-		replies, err := s.opts.Kernel.Resolve(ctx, iface, family, cluster.State.VirtualAddresses(), replyTimeout)
-		if err != nil {
-			s.opts.Log.Debug("cannot probe neighbours", "interface", iface, "error", err)
-		}
-		for _, ip := range family {
-			if mac := replies[ip]; mac != nil && !health.ContainsMAC(members, mac) {
-				return ip
-			}
-		}
-	}
-	return netip.Addr{}
+	maps.Copy(p.noted, fresh)
 }
 
 // publish makes the state of the ports available to Status.

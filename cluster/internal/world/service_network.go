@@ -139,7 +139,7 @@ func (k processKernel) Resolve(
 var clientIP = netip.MustParseAddr("10.0.1.250")
 
 // Neighbors implements platform.Kernel. Only a host that serves an address has talked to the client.
-func (k processKernel) Neighbors(string) ([]netip.Addr, error) {
+func (k processKernel) Neighbors(string, func(net.HardwareAddr) bool) ([]netip.Addr, error) {
 	w := k.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()

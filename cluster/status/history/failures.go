@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -59,7 +60,7 @@ func (f failures) addHost(view *state.State, node string, report health.Report) 
 		f.add("interface "+iface, "it loses many frames")
 	}
 	for iface := range report.IsolatedOn {
-		f.add("interface "+iface, "it has a carrier, but is cut off from the network")
+		f.add("interface "+iface, cmp.Or(report.NoUplink[iface], "it has a carrier, but is cut off from the network"))
 	}
 	for _, degraded := range report.Degraded {
 		f.add("link "+degraded.Link, degraded.Why)
