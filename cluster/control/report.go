@@ -61,6 +61,7 @@ func (c *Control) addProbes(report *health.Report) {
 
 	segments := c.segmentProbe.Status()
 	report.MissingHellos = segments.MissingHellos
+	report.LateHellos = segments.LateHellos
 	report.LossyHellos = segments.LossyHellos
 	report.LosesFrames = segments.LosesFrames
 	report.BadCables = segments.BadCables

@@ -108,6 +108,8 @@ type Report struct {
 	// MissingHellos has an entry for each interface on which the node exchanges hellos. The entry lists the peers whose
 	// hellos do not arrive.
 	MissingHellos map[string][]string `json:"missing_hellos,omitempty"`
+	// LateHellos has, by interface, the peers whose latest hello is overdue, but which do not count as missing yet.
+	LateHellos map[string][]string `json:"late_hellos,omitempty"`
 	// LossyHellos has, by interface, the peers of whose hellos some were lost in the last five seconds. The value is false if
 	// all were.
 	LossyHellos map[string]map[string]bool `json:"lossy_hellos,omitempty"`
@@ -115,7 +117,7 @@ type Report struct {
 	LosesFrames []string `json:"loses_frames,omitempty"`
 	// BadCables lists the interfaces on which the node keeps losing frames while its peers lose none.
 	BadCables []string `json:"bad_cables,omitempty"`
-	// NeighborTests has an entry for each interface on which the hellos do not show who is isolated.
+	// NeighborTests has an entry for each interface on which the node, or a peer that it helps, may be isolated.
 	NeighborTests map[string]NeighborTest `json:"neighbor_tests,omitempty"`
 	// IsolatedOn maps each interface on which the node is isolated to the time since the interface last worked.
 	IsolatedOn map[string]time.Duration `json:"isolated_on,omitempty"`

@@ -62,6 +62,7 @@ func (r Report) withoutProgress() Report {
 	r.NoOutsideMaster = nil
 	r.ServiceFailures = nil
 	r.NeighborTests = nil
+	r.LateHellos = nil
 	r.Paused = false
 	r.StartupWait = false
 	for name, status := range r.Checks {

@@ -2,6 +2,7 @@ package health
 
 import (
 	"maps"
+	"reflect"
 	"sync"
 
 	"vipd/cluster/core/state"
@@ -17,6 +18,7 @@ type Store struct {
 	Changed       loop.Topic // some node's report has changed
 	HealthChanged loop.Topic // the result of Cluster.OwnHealth may have changed
 	ProbesChanged loop.Topic // a peer's failed probes have changed, and they may concern this node's groups
+	DoubtsChanged loop.Topic // a peer's late hellos or neighbour tests have changed
 	PeerStarted   loop.Topic // a peer has reported for the first time, or with a different incarnation
 
 	self  string
@@ -115,6 +117,10 @@ func (s *Store) put(node string, seq uint64, report Report) bool {
 	}
 	if node != s.self && !maps.Equal(report.FailedProbes, previous.FailedProbes) {
 		s.ProbesChanged.Notify()
+	}
+	hasSameDoubts := reflect.DeepEqual(report.LateHellos, previous.LateHellos) && reflect.DeepEqual(report.NeighborTests, previous.NeighborTests)
+	if node != s.self && !hasSameDoubts {
+		s.DoubtsChanged.Notify()
 	}
 	return true
 }

@@ -5,14 +5,20 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/platform"
 )
 
 // isolationThreshold is in how many steps in a row the evidence must be against a port before it counts as isolated.
-// When a whole network fails, the nodes notice one after another, and each must have time to report.
 const isolationThreshold = 3
 
-// A link is clean if at most one of a peer's last lossWindow hellos is missing. One may merely have fallen into another step.
+// confirmationTime is how long that evidence must last. When a whole network fails, the nodes notice up to a beat apart, and each
+// must have time to report. A cluster that tolerates longer stalls waits longer, but never as long as keepalived would.
+func confirmationTime(profile state.Profile) time.Duration {
+	return min(max(profile.Lease*3/5, 2*helloInterval), 6*helloInterval)
+}
+
+// A link is clean if at most one of a peer's last lossWindow hellos is missing. One may merely have arrived after the beat.
 const lossWindow = 16
 
 // A link is bad if it has lost some of the hellos in all but one of the last lossWindows such windows. A single outage, however
@@ -22,7 +28,7 @@ const (
 	minLoss     = 3
 )
 
-// badCableThreshold is by how many steps the evidence against a cable must prevail before it counts as bad, and for how many it must
+// badCableThreshold is by how many beats the evidence against a cable must prevail before it counts as bad, and for how many it must
 // be absent afterwards. A burst of traffic also loses frames, and would follow the group to its next holder.
 const badCableThreshold = int(20 * time.Second / helloInterval)
 
@@ -31,15 +37,18 @@ type port struct {
 	iface  string
 	socket platform.HelloSocket
 
-	lastHello map[string]time.Time // by peer; initially the time at which its hellos were first expected
-	missing   []string             // the peers whose hellos have timed out, sorted
-	arrivals  [][]string           // the senders of the hellos that each of the last steps has found
-	noted     map[string]string    // by peer, the MAC address whose way into this host the links know
-	tie       *tie                 // nil while the hellos are conclusive
+	lastHello     map[string]time.Time // by peer; initially the time at which its hellos were first expected
+	peers         []string             // those whose hellos are expected, sorted
+	late, missing []string             // those of them whose hellos are late, and have timed out
+	sinceBeat     []string             // the senders of the hellos since the last beat
+	arrivals      [][]string           // the same for each of the last beats
+	noted         map[string]string    // by peer, the MAC address whose way into this host the links know
+	tie           *tie                 // nil while the hellos are conclusive
 
-	workedAt time.Time // when the port was last known to work
-	strikes  int       // consecutive steps with evidence against the port
-	isolated bool      // stays set until there is evidence that the port works
+	workedAt     time.Time // when the port was last known to work
+	strikes      int       // consecutive steps with evidence against the port
+	suspectSince time.Time // when that evidence began
+	isolated     bool      // stays set until there is evidence that the port works
 
 	suspicion   int // from 0 to badCableThreshold
 	hasBadCable bool
@@ -49,32 +58,55 @@ func newPort(iface string, socket platform.HelloSocket, now time.Time) *port {
 	return &port{iface: iface, socket: socket, lastHello: map[string]time.Time{}, noted: map[string]string{}, workedAt: now}
 }
 
-// updateMissing determines which of the sorted peers have timed out.
-func (p *port) updateMissing(now time.Time, peers []string) {
+// updatePeers determines which of the sorted peers are late, and which have timed out.
+func (p *port) updatePeers(now time.Time, peers []string) {
 	maps.DeleteFunc(p.lastHello, func(peer string, _ time.Time) bool {
 		_, expected := slices.BinarySearch(peers, peer)
 		return !expected
 	})
-	p.missing = nil
+	p.peers = peers
+	p.missing, p.late = nil, nil
 	for _, peer := range peers {
 		if p.lastHello[peer].IsZero() {
 			p.lastHello[peer] = now
 		}
-		if now.Sub(p.lastHello[peer]) > helloTimeout {
+		switch silence := now.Sub(p.lastHello[peer]); {
+		case silence > helloTimeout:
 			p.missing = append(p.missing, peer)
+		case silence > lateAfter:
+			p.late = append(p.late, peer)
 		}
 	}
 }
 
-// recordArrivals notes the senders of the hellos that a step has found.
-func (p *port) recordArrivals(senders []string) {
-	p.arrivals = append(p.arrivals[max(len(p.arrivals)+1-lossWindows*lossWindow, 0):], senders)
+// isInDoubt reports whether the step that began at the given time has left a question that should not wait for the next beat.
+func (p *port) isInDoubt(at time.Time) bool {
+	isOverdue := func(peer string) bool {
+		return at.Sub(p.lastHello[peer]) > helloInterval-doubtInterval/2 && !slices.Contains(p.missing, peer)
+	}
+	return p.isSuspect() || slices.ContainsFunc(p.peers, isOverdue)
+}
+
+// isSuspect reports whether there is evidence against the port, but not enough yet.
+func (p *port) isSuspect() bool { return p.strikes > 0 && !p.isolated }
+
+// beginTie makes sure that the port has a tie with the given purpose.
+func (p *port) beginTie(now time.Time, purpose purpose) {
+	if p.tie == nil || p.tie.purpose != purpose {
+		p.tie = &tie{purpose: purpose, since: now}
+	}
+}
+
+// recordArrivals ends the interval between two beats.
+func (p *port) recordArrivals() {
+	p.arrivals = append(p.arrivals[max(len(p.arrivals)+1-lossWindows*lossWindow, 0):], p.sinceBeat)
+	p.sinceBeat = nil
 }
 
 // hearsSomePeer reports whether any hello has arrived within helloTimeout.
 func (p *port) hearsSomePeer() bool {
-	const steps = int(helloTimeout / helloInterval)
-	return len(countBySender(p.arrivals[max(len(p.arrivals)-steps, 0):])) > 0
+	const beats = int(helloTimeout / helloInterval)
+	return len(p.sinceBeat) > 0 || len(countBySender(p.arrivals[max(len(p.arrivals)-beats, 0):])) > 0
 }
 
 // lossy returns those of the peers whose hellos have been lost recently, and whether any of them have arrived.
@@ -133,10 +165,14 @@ func (p *port) markWorking(at time.Time) {
 	p.isolated = false
 }
 
-// strike records evidence that the port does not work.
-func (p *port) strike() {
+// strike records evidence that the port has not worked since the given time.
+func (p *port) strike(since time.Time, confirmation time.Duration) {
+	if p.strikes == 0 {
+		p.suspectSince = since
+	}
 	p.strikes++
-	if p.strikes >= isolationThreshold {
+	// The steps are not exactly doubtInterval apart.
+	if p.strikes >= isolationThreshold && time.Since(p.suspectSince) > confirmation-doubtInterval/2 {
 		p.isolated = true
 	}
 }

@@ -19,8 +19,12 @@ import (
 )
 
 const (
-	// helloInterval is the interval between a node's hellos, and between its evaluations of the hellos of others.
+	// helloInterval is the interval between a node's hellos. While all is well, it evaluates those of others at the same beat.
 	helloInterval = 300 * time.Millisecond
+	// doubtInterval is the interval between its evaluations while a hello is overdue or a port is under suspicion.
+	doubtInterval = helloInterval / 3
+	// lateAfter is how long a peer's hellos may be absent before they are late. One that merely arrives after the beat is not.
+	lateAfter = helloInterval + doubtInterval/2
 	// helloTimeout is how long a peer's hellos may be absent before they count as missing. Two in a row may be lost.
 	helloTimeout = 7 * helloInterval / 2
 )
@@ -55,12 +59,14 @@ type SegmentOptions struct {
 //
 // Every node broadcasts hellos on the interfaces of the groups. A node is isolated if a majority of those nodes
 // exchanges hellos without it. If there is no such majority, as between two hosts, the nodes break the tie by probing
-// hosts outside the cluster: a node is isolated if it reaches none of them while a peer does.
+// hosts outside the cluster: a node is isolated if it reaches none of them while a peer does. That test begins as soon as
+// hellos are late, so it usually has a result before they count as missing.
 //
 // A node sends nothing on an interface if all groups there have `probe: false`, or if a peer has the same MAC address.
 type Segment struct {
 	opts  SegmentOptions
 	ports map[string]*port // by interface; used only by Run
+	wake  chan struct{}
 
 	mu     sync.Mutex
 	status SegmentStatus
@@ -71,7 +77,8 @@ type SegmentStatus struct {
 	// MissingHellos has an entry for each interface on which this node exchanges hellos. The entry lists the peers
 	// whose hellos do not arrive, sorted.
 	MissingHellos map[string][]string
-	// LossyHellos is described in [health.Report].
+	// LateHellos and LossyHellos are described in [health.Report].
+	LateHellos  map[string][]string
 	LossyHellos map[string]map[string]bool
 	// LosesFrames lists the interfaces that keep losing the hellos of all peers, sorted.
 	LosesFrames []string
@@ -86,7 +93,7 @@ type SegmentStatus struct {
 
 // NewSegment returns a Segment probe that sends nothing until Run is called.
 func NewSegment(opts SegmentOptions) *Segment {
-	return &Segment{opts: opts, ports: map[string]*port{}}
+	return &Segment{opts: opts, ports: map[string]*port{}, wake: loop.Subscribe(&opts.Health.DoubtsChanged)}
 }
 
 // Status returns the latest result. The caller must not modify it.
@@ -99,7 +106,8 @@ func (s *Segment) Status() SegmentStatus {
 // Run exchanges hellos until ctx ends.
 func (s *Segment) Run(ctx context.Context) error {
 	last := time.Now()
-	for loop.Sleep(ctx, time.Until(loop.NextBeat(last.Add(helloInterval/2), helloInterval))) {
+	beat := loop.NextBeat(last.Add(helloInterval/2), helloInterval)
+	for s.awaitStep(ctx, last, beat) {
 		now := time.Now()
 		if now.Sub(last) > helloTimeout {
 			for _, p := range s.ports {
@@ -107,7 +115,11 @@ func (s *Segment) Run(ctx context.Context) error {
 			}
 		}
 		last = now
-		s.step(ctx, now)
+		isBeat := !now.Before(beat)
+		if isBeat {
+			beat = loop.NextBeat(now.Add(helloInterval/2), helloInterval)
+		}
+		s.step(ctx, now, isBeat)
 	}
 	for iface := range s.ports {
 		s.closePort(iface)
@@ -115,12 +127,38 @@ func (s *Segment) Run(ctx context.Context) error {
 	return nil
 }
 
-func (s *Segment) step(ctx context.Context, now time.Time) {
+// awaitStep waits for the next beat, or for less if this node or a peer has doubts. It returns false if ctx ends first.
+func (s *Segment) awaitStep(ctx context.Context, last, beat time.Time) bool {
+	inDoubt := slices.ContainsFunc(slices.Collect(maps.Values(s.ports)), func(p *port) bool { return p.isInDoubt(last) })
+	if !inDoubt {
+		timer := time.NewTimer(time.Until(beat))
+		defer timer.Stop()
+		select {
+		case <-ctx.Done():
+			return false
+		case <-timer.C:
+			return true
+		case <-s.wake:
+		}
+	}
+	soon := loop.NextBeat(last.Add(doubtInterval/2), doubtInterval)
+	return loop.Sleep(ctx, min(time.Until(soon), time.Until(beat)))
+}
+
+// step evaluates the hellos. At a beat, it also sends this node's own.
+func (s *Segment) step(ctx context.Context, now time.Time, isBeat bool) {
+	loop.Woken(s.wake)
 	cluster := s.opts.Health.Cluster()
-	s.updatePorts(now, cluster)
+	if isBeat {
+		s.updatePorts(now, cluster)
+	}
 	var tied []*port
 	for _, p := range s.ports {
-		if s.sendHello(p) && s.evaluateHellos(now, cluster, p) {
+		if isBeat && !s.sendHello(p) {
+			continue
+		}
+		s.receiveHellos(now, cluster, p, isBeat)
+		if s.evaluateHellos(now, cluster, p) {
 			tied = append(tied, p)
 		}
 	}
@@ -199,19 +237,6 @@ func allReportOn(cluster health.Cluster, iface string) bool {
 	return true
 }
 
-// segmentOn returns the segment of the live nodes that exchange hellos on an interface.
-func segmentOn(cluster health.Cluster, iface string) health.Segment {
-	segment := health.Segment{}
-	for name, report := range cluster.Reports() {
-		node := cluster.State.Nodes[name]
-		missing, listens := report.MissingHellos[iface]
-		if listens && cluster.IsCurrent(name) && node.Live() {
-			segment[name] = missing
-		}
-	}
-	return segment
-}
-
 // helloSenders returns the peers that were sending hellos on an interface when they last reported, even if they have failed since.
 func helloSenders(cluster health.Cluster, iface string) (peers []string) {
 	for name, report := range cluster.Reports() {
@@ -240,9 +265,8 @@ func (s *Segment) sendHello(p *port) bool {
 	return err == nil
 }
 
-// evaluateHellos updates a port from the hellos that it received and those that the peers report as missing. It returns
-// true if the hellos cannot tell whether the port works.
-func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port) (tied bool) {
+// receiveHellos reads a port's hellos, and determines whose are late, missing or lossy.
+func (s *Segment) receiveHellos(now time.Time, cluster health.Cluster, p *port, isBeat bool) {
 	var senders []string
 	for _, hello := range p.socket.Receive() {
 		if id, peer, ok := strings.Cut(string(hello), "\n"); ok && id == s.opts.ClusterID {
@@ -251,34 +275,69 @@ func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port)
 		}
 	}
 	s.noteNewSenders(cluster, p, senders)
-	p.recordArrivals(senders)
-	segment := segmentOn(cluster, p.iface)
-	delete(segment, s.opts.Node)
-	if len(segment) == 0 {
-		for _, peer := range unheardStandbys(cluster, p.iface) {
-			segment[peer] = nil
+	p.updatePeers(now, expectedPeers(cluster, p.iface))
+	p.sinceBeat = append(p.sinceBeat, senders...)
+	if isBeat {
+		p.recordArrivals()
+		p.weighCable(cluster.LosesFramesAlone(p.iface, p.peers))
+	}
+}
+
+// expectedPeers returns the peers whose hellos should arrive on an interface, sorted.
+func expectedPeers(cluster health.Cluster, iface string) (peers []string) {
+	for name, report := range cluster.Reports() {
+		_, listens := report.MissingHellos[iface]
+		if listens && name != cluster.Self && cluster.IsCurrent(name) && cluster.State.Nodes[name].Live() {
+			peers = append(peers, name)
 		}
 	}
-	peers := slices.Sorted(maps.Keys(segment))
-	p.updateMissing(now, peers)
-	p.weighCable(cluster.LosesFramesAlone(p.iface, peers))
-	segment[s.opts.Node] = p.missing
-
-	// The last peer may disappear while the port is isolated, or a new one may not be overdue yet. Neither repairs the port.
-	stillIsolated := p.isolated && (len(segment) == 1 || (len(p.missing) == 0 && !p.hearsSomePeer()))
-	inMainPart := segment.InMainPart(s.opts.Node)
-	isDecided := inMainPart || segment.IsIsolated(s.opts.Node)
-	if stillIsolated || !isDecided {
-		return true
+	if len(peers) == 0 {
+		peers = unheardStandbys(cluster, iface)
 	}
-	p.tie = nil
-	if inMainPart {
+	slices.Sort(peers)
+	return slices.Compact(peers)
+}
+
+// segmentsOf returns who misses whose hellos on a port's network. In the second result, late hellos count as missing.
+func segmentsOf(cluster health.Cluster, p *port) (certain, feared health.Segment) {
+	certain = health.Segment{cluster.Self: p.missing}
+	feared = health.Segment{cluster.Self: slices.Concat(p.missing, p.late)}
+	for _, peer := range p.peers {
+		var report health.Report
+		if cluster.IsCurrent(peer) {
+			report = cluster.Report(peer)
+		}
+		certain[peer] = report.MissingHellos[p.iface]
+		feared[peer] = slices.Concat(certain[peer], report.LateHellos[p.iface])
+	}
+	return certain, feared
+}
+
+// evaluateHellos updates a port from the hellos that it and its peers miss. It returns true if the neighbours must be tested,
+// because the hellos cannot tell whether the port works, or because a peer needs a result to compare its own with.
+func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port) (tied bool) {
+	self := s.opts.Node
+	certain, feared := segmentsOf(cluster, p)
+	// The last peer may disappear while the port is isolated, or a new one may not be overdue yet. Neither repairs the port.
+	stillIsolated := p.isolated && (len(p.peers) == 0 || (len(p.missing) == 0 && !p.hearsSomePeer()))
+	switch {
+	case stillIsolated:
+	case feared.InMainPart(self):
 		// A failure shows in the hellos only after the timeout, and in a peer's report one step later.
 		p.markWorking(now.Add(-helloTimeout - 2*helloInterval))
-	} else {
-		p.strike()
+		if hasPeerInDoubt(cluster, p.iface) {
+			p.beginTie(now, forPeer)
+			return true
+		}
+		p.tie = nil
+		return false
+	case certain.IsIsolated(self):
+		p.tie = nil
+		p.strike(now, confirmationTime(cluster.State.Profile))
+		return false
 	}
-	return false
+	p.beginTie(now, forSelf)
+	return true
 }
 
 // noteNewSenders tells the links about the senders of hellos that the port has not heard recently.
@@ -310,12 +369,16 @@ func (s *Segment) noteNewSenders(cluster health.Cluster, p *port, senders []stri
 func (s *Segment) publish(cluster health.Cluster) {
 	status := SegmentStatus{
 		MissingHellos: map[string][]string{},
+		LateHellos:    map[string][]string{},
 		LossyHellos:   map[string]map[string]bool{},
 		NeighborTests: map[string]health.NeighborTest{},
 		IsolatedSince: map[string]time.Time{},
 	}
 	for iface, p := range s.ports {
 		status.MissingHellos[iface] = p.missing
+		if len(p.late) > 0 {
+			status.LateHellos[iface] = p.late
+		}
 		if lossy := p.lossy(helloSenders(cluster, iface)); len(lossy) > 0 {
 			status.LossyHellos[iface] = lossy
 		}
@@ -325,7 +388,7 @@ func (s *Segment) publish(cluster health.Cluster) {
 		if p.hasBadCable {
 			status.BadCables = append(status.BadCables, iface)
 		}
-		if p.tie != nil {
+		if p.tie != nil && (p.tie.purpose == forSelf || p.tie.test.Reached) { // Two helpers would never let each other stop.
 			status.NeighborTests[iface] = p.tie.test
 		}
 		if p.isolated {

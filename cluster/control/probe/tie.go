@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -17,19 +18,47 @@ const (
 	settledInterval = time.Second
 )
 
+// purpose is on whose behalf a node tests its neighbours.
+type purpose int
+
+const (
+	forSelf purpose = iota
+	forPeer         // The node's own port works.
+)
+
 // tie is the state of a port while hellos cannot tell which node is isolated.
 type tie struct {
-	since    time.Time
-	testedAt time.Time
+	purpose      purpose
+	since        time.Time
+	testedAt     time.Time
+	failingSince time.Time // the first of the failed tests in a row; zero after a reply
 	// neighbors outlast their entries in the kernel's table, which expire within seconds on a port that has failed.
 	neighbors []netip.Addr
 	test      health.NeighborTest // the last result
 }
 
-// isDue reports whether the neighbours should be probed in this step.
+// isDue reports whether the neighbours should be probed in this step. A port that works is probed at most once per beat, because
+// a switch may shut a port that sends many ARP requests.
 func (t *tie) isDue(now time.Time, peers []health.NeighborTest) bool {
 	disputed := slices.ContainsFunc(peers, func(peer health.NeighborTest) bool { return peer.Reached != t.test.Reached })
-	return disputed || now.Sub(t.since) < tieSettleTime || now.Sub(t.testedAt) >= settledInterval
+	isUnsettled := disputed || now.Sub(t.since) < tieSettleTime
+	switch sinceTest := now.Sub(t.testedAt); {
+	case !t.test.Reached && now.Sub(t.since) < helloTimeout:
+		return true
+	case isUnsettled:
+		return sinceTest > helloInterval-doubtInterval/2
+	default:
+		return sinceTest >= settledInterval
+	}
+}
+
+// suspectSince returns the time from which a failure counts, now that a peer has shown it to be this port's own. An older failure
+// was that of the whole network, whose ports need time to return.
+func (t *tie) suspectSince(now time.Time, confirmation time.Duration) time.Time {
+	if now.Sub(t.failingSince) < confirmation {
+		return t.failingSince
+	}
+	return now
 }
 
 // remember puts neighbours in front of those that are known already.
@@ -59,9 +88,11 @@ func (t *tie) targets(peers []health.NeighborTest) []netip.Addr {
 func (t *tie) record(now time.Time, replied netip.Addr) {
 	t.testedAt = now
 	if replied.IsValid() {
+		t.failingSince = time.Time{}
 		t.remember([]netip.Addr{replied})
 		t.test = health.NeighborTest{Targets: []netip.Addr{replied}, Reached: true}
 	} else {
+		t.failingSince = cmp.Or(t.failingSince, now)
 		t.test = health.NeighborTest{Targets: t.neighbors}
 	}
 }

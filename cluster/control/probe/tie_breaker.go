@@ -14,15 +14,11 @@ import (
 
 // breakTie probes hosts outside the cluster through a port, and compares the result with those of the peers.
 func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cluster, p *port) {
-	if p.tie == nil {
-		p.tie = &tie{since: now}
-	}
 	reports := cluster.Current()
 	unheard := unheardStandbys(cluster, p.iface)
 	maps.DeleteFunc(reports, func(peer string, _ health.Report) bool { return slices.Contains(unheard, peer) })
 	peers := peerTests(cluster.State, reports, s.opts.Node, p.iface)
-	isSuspect := p.strikes > 0 && !p.isolated
-	if !isSuspect && !p.tie.isDue(now, peers) {
+	if !p.isSuspect() && !p.tie.isDue(now, peers) {
 		return
 	}
 	if !p.tie.test.Reached {
@@ -31,16 +27,31 @@ func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cl
 	p.tie.record(now, s.firstToReply(ctx, cluster, p.iface, p.tie.targets(peers)))
 
 	peerIsConnected := slices.ContainsFunc(peers, func(test health.NeighborTest) bool { return test.Reached })
+	confirmation := confirmationTime(cluster.State.Profile)
+	strike := func() { p.strike(p.tie.suspectSince(now, confirmation), confirmation) }
 	switch {
+	case p.tie.purpose == forPeer:
 	case p.tie.test.Reached:
 		p.markWorking(now)
 	case peerIsConnected || isMissedByMainPart(cluster.State, reports, s.opts.Node, p.iface):
-		p.strike()
+		strike()
 	case len(peers) == 0 && len(unheard) > 0 && len(p.tie.neighbors) > 0:
-		p.strike() // This holder has lost its clients, and the standby cannot say whether it has too.
+		strike() // This holder has lost its clients, and the standby cannot say whether it has too.
 	default:
 		p.strikes = 0 // no node reaches a neighbour, so the whole network may be down
 	}
+}
+
+// hasPeerInDoubt reports whether a peer on an interface reaches no neighbour, and does not know yet whether its port is at fault.
+func hasPeerInDoubt(cluster health.Cluster, iface string) bool {
+	for peer, report := range cluster.Reports() {
+		test, isTied := report.NeighborTests[iface]
+		_, isIsolated := report.IsolatedOn[iface]
+		if isTied && !test.Reached && !isIsolated && peer != cluster.Self && cluster.IsCurrent(peer) {
+			return true
+		}
+	}
+	return false
 }
 
 // unheardStandbys returns the hosts that are next in line for this node's groups on an interface, and that another voter hears

@@ -399,7 +399,7 @@ func TestPreferredHostWithABadCableDoesNotPreempt(t *testing.T) {
 // The hosts cannot compare what they reach, but the holder has lost its clients and the witness hears the standby.
 func TestDeadPortBehindACutPath(t *testing.T) {
 	Play(t, withWitness(managementNetwork, web()), func(w *World) {
-		w.expect(deadPort)
+		w.expect(deadPort, failover) // The cut path adds a lease.
 		a, b := w.Host("a"), w.Host("b")
 		w.CutPath(a, b)
 		w.stays("g1", a, settleTimeout)

@@ -55,7 +55,7 @@ func downtimes(t terms) map[row]time.Duration {
 		plannedMove:  handover,
 		failover:     t.lease + t.lease/20 + t.roundTrip + t.prepare,
 		failedCheck:  t.check + handover,
-		deadPort:     keepalivedFailover + handover,
+		deadPort:     900*time.Millisecond + min(max(t.lease, time.Second), 3*time.Second)*3/5 + handover,
 		filteredPort: t.probe + 4*time.Second + handover,
 		fallback:     t.lease + keepalivedFailover + t.prepare,
 		comeback:     t.lease + 4*time.Second + max(t.check, t.masterDown) + t.prepare,

@@ -6,6 +6,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/control/health"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/e2e/need"
 )
@@ -36,7 +37,37 @@ func TestHoldersPortFails(t *testing.T) {
 	})
 }
 
-// A restart-hold does not delay that, whether the holder has it or the only other host.
+// The hosts' clocks need not agree, so the cut may come at any time between two hellos. Every profile has its own limit.
+func TestHoldersPortFailsAtAnyMoment(t *testing.T) {
+	for _, profile := range []state.Profile{state.LAN, state.WAN} {
+		for _, cut := range []func(*World, *Host, string) func(){(*World).CutCable, (*World).CutInbound, (*World).CutOutbound} {
+			Play(t, withWitness(managementNetwork, group(1, "preempt: false")), func(w *World) {
+				w.expect(deadPort)
+				setProfile(w, w.Host("a"), profile)
+				for phase := range time.Duration(6) {
+					w.Sleep(damping + 5*time.Second + phase*50*time.Millisecond)
+					holder := w.Holder("g1")
+					repair := cut(w, holder, serviceNetwork)
+					w.awaitTakeover("g1", holder, portFailoverTime)
+					repair()
+				}
+			})
+		}
+	}
+}
+
+// Lost frames make hellos late all the time, but a port that loses a tenth of them still serves its clients.
+func TestLateHellosMoveNothing(t *testing.T) {
+	Play(t, withWitness(managementNetwork, web()), func(w *World) {
+		w.judgeOnlySafety()
+		a := w.Host("a")
+		awaitHealthy(a)
+		w.DamageCable(a, serviceNetwork, 0.1)
+		w.stays("g1", a, 10*time.Minute)
+	})
+}
+
+// A restart-hold does not delay the replacement of such a holder, whether the holder has it or the only other host.
 func TestHoldersPortFailsDuringRestartHold(t *testing.T) {
 	for _, onHolder := range []bool{true, false} {
 		Play(t, pairWithWitness, func(w *World) {
@@ -190,15 +221,18 @@ func TestCutOffProberDoesNotBlameTheHolder(t *testing.T) {
 
 // The holder is already cut off from one of its two peers when its port fails, or begins to drop the virtual IP.
 func TestPortFailsWhileALinkIsCut(t *testing.T) {
-	for _, fail := range []func(*World, *Host) func(){(*World).Unplug, (*World).FilterVIPs} {
+	for _, fault := range []struct {
+		row
+		begin func(*World, *Host) func()
+	}{{deadPort, (*World).Unplug}, {filteredPort, (*World).FilterVIPs}} {
 		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-			w.expect(deadPort, failover)
+			w.expect(fault.row, failover)
 			enableProbes(w)
 			holder := w.Holder("g1")
 			w.CutPath(holder, w.Hosts(holder)[0])
 			w.Sleep(10 * time.Second)
-			fail(w, holder)
-			w.awaitTakeover("g1", holder, 10*time.Second)
+			fault.begin(w, holder)
+			w.awaitTakeover("g1", holder, keepalivedFailover+time.Second)
 		})
 	}
 }
