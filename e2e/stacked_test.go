@@ -90,7 +90,7 @@ func (h hypervisors) awaitIsolated(n *harness.Node, reason string) {
 }
 
 // silentCutLimit bounds the downtime when a port keeps its carrier and the holder keeps its lease.
-const silentCutLimit = 3400 * time.Millisecond
+const silentCutLimit = 2 * time.Second
 
 // A bridge keeps its carrier for as long as it has a guest, and that guest keeps replying. Neither helps the clients.
 func TestBridgeLosesItsUplink(t *testing.T) {
@@ -98,7 +98,7 @@ func TestBridgeLosesItsUplink(t *testing.T) {
 	h := formHypervisors(t, `ip link add vmbr0 type bridge; ip link set eth0 master vmbr0
 		ip link add guest type veth peer name tap0; ip link set tap0 master vmbr0 up`)
 	h.step("the uplink is pulled")
-	h.cut(h.first.Host.CutCarrier, plannedLimit, "eth0 has no carrier")
+	h.cut(h.first.Host.CutCarrier, failoverLimit, "eth0 has no carrier")
 	h.step("the uplink is cut silently")
 	h.cut(h.first.Host.Cut, silentCutLimit, "on vmbr0")
 

@@ -33,6 +33,7 @@ const (
 	SinglePointOfFailure Code = "single_point_of_failure"
 	NoLeader             Code = "no_leader"
 	TwoVoters            Code = "two_voters"
+	NoWitness            Code = "no_witness"
 	Paused               Code = "paused"
 	NoGroups             Code = "no_groups"
 
@@ -275,7 +276,14 @@ var table = []Definition{
 		Code: TwoVoters, Severity: Warning,
 		Message: "The cluster has only two voters, so it needs both for a quorum",
 		Remedy: "Add a witness: run `vipctl witness`, then run the command that it prints on a third machine, " +
-			"such as a NAS or a small virtual server.",
+			"such as a NAS or a small virtual server. If you have only two machines, connect them with a cable of their own, " +
+			"put `listen` on it, and give all groups `on_quorum_loss: vrrp`.",
+	},
+	{
+		Code: NoWitness, Severity: Info,
+		Message: "The two hosts have no witness, so both serve the groups if all links between them fail",
+		Remedy: "That is acceptable for resolvers and stateless proxies, but not for a database. To rule it out, " +
+			"run `vipctl witness`, and remove `on_quorum_loss: vrrp` from the groups.",
 	},
 	{
 		Code: Paused, Severity: Warning,

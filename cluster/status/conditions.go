@@ -137,7 +137,10 @@ func (c *cluster) clusterConditions() (list []condition.Condition) {
 		}
 		list = append(list, condition.OfCluster(condition.Paused, detail).StartedAt(pause.Since))
 	}
-	if voters := c.State.Voters.Names; len(voters) == 2 {
+	switch voters := c.State.Voters.Names; {
+	case c.isCabledPair():
+		list = append(list, condition.OfCluster(condition.NoWitness, ""))
+	case len(voters) == 2:
 		list = append(list, condition.OfCluster(condition.TwoVoters, condition.Enumerate(voters)))
 	}
 	if commands := c.Local.Commands; commands != nil && len(commands.Behind) > 0 {

@@ -9,7 +9,8 @@ import (
 )
 
 // checkClusterNetwork warns if the nodes talk to each other on a different interface than the one that clients use. The
-// virtual IPs then depend on both networks, whereas keepalived depends only on the clients' network.
+// virtual IPs then depend on both networks, whereas keepalived depends only on the clients' network. A group that falls
+// back to VRRP survives the loss of quorum.
 func (h Host) checkClusterNetwork(context.Context) []Finding {
 	link := linkOf(h.File.Listen)
 	if link == nil || len(h.others()) == 0 {
@@ -19,7 +20,7 @@ func (h Host) checkClusterNetwork(context.Context) []Finding {
 	for _, u := range h.virtualIPs() {
 		// Compare indexes, because an interface can have alternative names. Routed addresses are on loopback.
 		other, err := net.InterfaceByName(u.link)
-		if err == nil && other.Index != link.Index && other.Flags&net.FlagLoopback == 0 {
+		if err == nil && !u.fallsBack && other.Index != link.Index && other.Flags&net.FlagLoopback == 0 {
 			service = append(service, u.link)
 		}
 	}

@@ -66,6 +66,7 @@ type virtualIP struct {
 	probe       bool
 	deprecated  bool // the address is IPv6, and the kernel marks it as deprecated
 	virtualMAC  bool
+	fallsBack   bool // the group is served without a quorum too
 }
 
 // Examine returns all findings, the most severe first.
@@ -165,6 +166,7 @@ func (h Host) virtualIPs() []virtualIP {
 				holder:     statuses[g.Name].Holder,
 				isUnknown:  statuses[g.Name].State == api.GroupUnknown,
 				probe:      g.Probe,
+				fallsBack:  g.FallsBack(),
 				deprecated: a.Prefix.Addr().Is6() && a.PreferredLft != "forever",
 				virtualMAC: g.VRRP != nil && g.VRRP.VirtualMAC,
 			})
