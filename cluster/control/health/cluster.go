@@ -133,8 +133,10 @@ func (c Cluster) CheckStates(name string) map[string]check.State {
 		report := c.Report(peer)
 		status := report.Checks[name]
 		isUndecided := status.State == check.Failing && status.Scope == check.Unknown && len(report.Holds) > 0
+		// A node that lags behind the log, for example with a full disk, may have missed the peer's return.
+		mayHaveReturned := own.NoLease || (c.IsCurrent(peer) && report.Applied > c.State.Index && !report.Stopping)
 		switch {
-		case peer == c.Self || !c.State.UsedOn(peer, name) || (!node.Live() && !own.NoLease):
+		case peer == c.Self || !c.State.UsedOn(peer, name) || (!node.Live() && !mayHaveReturned):
 		case !c.IsCurrent(peer) || slices.Contains(own.UDPUnreachable, peer) || isUndecided:
 			states[peer] = ""
 		default:
