@@ -117,7 +117,7 @@ func (k processKernel) Resolve(
 	}
 	w.mu.Lock()
 	for _, ip := range ips {
-		if ip == clientIP && k.host.ports[name].forwards() {
+		if ip == clientIP && w.network.reachesClient(k.host.ports[name]) {
 			found[ip] = net.HardwareAddr{2, 9, 0, 0, 0, 1}
 		}
 		for _, h := range w.hosts {
@@ -133,6 +133,11 @@ func (k processKernel) Resolve(
 	}
 	loop.Sleep(ctx, wait)
 	return found, ctx.Err()
+}
+
+// reachesClient reports whether a request through a port reaches the client, and its reply returns.
+func (n *network) reachesClient(p *port) bool {
+	return p.forwards() && (p.loss == 0 || n.rand.Float64() < (1-p.loss)*(1-p.loss))
 }
 
 // clientIP is the address of a client on the service network.
