@@ -17,32 +17,39 @@ import (
 //	      Want (None)     |      Removed: release it           | wanted, or the client yields: Revoke
 //	                      +------------------------ removing <-+
 //
-// A step has three parts. The event changes what the client wants (client_claims.go) or what it has been granted
-// (client_sessions.go). The client then derives what it holds (client_holding.go), and sends the requests that are due
-// (client_renewals.go).
+// The client maintains two invariants. The fence's deadline is never later than the time until which a quorum keeps its grant of any
+// held address. And an address is released only while the host does not serve it.
+//
+// A step has three parts. The event changes what the client wants or what it has been granted. The client then derives what it
+// holds, and sends the requests that are due.
 type Client struct {
-	id, previous LeaseID
+	id, previous LeaseID // see NewClient
 	timing       Timing
-	voters       VotersCommitted
-	peers        map[string]*peer // by voter name
-	addresses    map[netip.Addr]*address
-	inPlay       []*address // the cached result of addressesInPlay, or nil
-	claims       journal[Claim]
-	preemptedAt  map[netip.Addr]voterSet // for each held address, the voters that report a chosen challenger
 
-	deadline    uptime.Instant // when the fence shuts; 0 if no address is held
-	removing    bool           // some revoked address has not been removed yet
+	// What it wants; see client_claims.go.
+	addresses       map[netip.Addr]*address
+	claims          journal[Claim]
+	claimsChangedAt uptime.Instant // when a claim or a release last changed
+
+	// What it has been granted; see client_sessions.go and client_challenges.go.
+	voters      VotersCommitted
+	peers       map[string]*peer        // by voter name
+	preemptedAt map[netip.Addr]voterSet // for each held address, the voters that report a chosen challenger
+
+	// What it holds; see client_holding.go.
+	deadline uptime.Instant // when the fence shuts; 0 if no address is held
+	removing bool           // some revoked address has not been removed yet
+	inPlay   []*address     // the cached result of addressesInPlay, or nil
+	// headStart is how early the client gives up an address whose grants expire before the lease. The fence has one
+	// deadline and closes before it, so such an address would otherwise interrupt all others.
+	headStart time.Duration
+
+	// When it sends requests; see client_renewals.go.
 	hasLease    bool           // a quorum acknowledges the renewals
 	lastRequest uint64         // the number of the latest request
 	round       uint64         // the number of the latest request that went to all voters
 	roundSentAt uptime.Instant // when that request was sent
 	renewNow    bool           // a request to all voters is due at once
-
-	claimsChangedAt uptime.Instant // when a claim or a release last changed
-
-	// headStart is how early the client gives up an address whose grants expire before the lease. The fence has one
-	// deadline and closes before it, so such an address would otherwise interrupt all others.
-	headStart time.Duration
 }
 
 // NewClient returns the client of a new process. previous is the client of the preceding process on this host if that
@@ -69,12 +76,12 @@ func (c *Client) Step(now uptime.Instant, event ClientEvent) []ClientAction {
 	return append(actions, c.sendRequests(now)...)
 }
 
-// Deadline returns when the next [Tick] is due.
+// Deadline returns when the next [Tick] is due, which is for a renewal or for giving up an address.
 func (c *Client) Deadline() uptime.Instant {
 	switch {
 	case c.deadline == 0:
 		return c.nextRenewal()
-	case c.deadline.Before(c.LeaseExpiry()):
+	case c.deadline.Before(c.LeaseExpiry()): // Some address expires before the others.
 		return min(c.nextRenewal(), c.deadline.Add(-c.headStart))
 	default:
 		return min(c.nextRenewal(), c.deadline)
@@ -83,7 +90,7 @@ func (c *Client) Deadline() uptime.Instant {
 
 func (c *Client) handle(now uptime.Instant, event ClientEvent) {
 	switch event := event.(type) {
-	case Tick:
+	case Tick: // Every step looks at the time.
 	case Batch[ClientEvent]:
 		for _, e := range event {
 			c.handle(now, e)

@@ -24,6 +24,28 @@ type peer struct {
 // voterSet has one bit per voter.
 type voterSet uint64
 
+// setPeers keeps the sessions with the voters that stay, and discards the grants of all others. A new voter may then reuse the bit
+// of a former one.
+func (c *Client) setPeers(names []string) {
+	former := c.peers
+	c.peers = map[string]*peer{}
+	var usedBits voterSet
+	for _, name := range names {
+		if p := former[name]; p != nil {
+			c.peers[name] = p
+			usedBits |= p.bit
+		}
+	}
+	c.dropGrants(^usedBits)
+	for _, name := range names {
+		if c.peers[name] == nil {
+			lowestFree := ^usedBits & (usedBits + 1)
+			c.peers[name] = &peer{bit: lowestFree}
+			usedBits |= lowestFree
+		}
+	}
+}
+
 // handleResponse records what a voter grants, and until when.
 func (c *Client) handleResponse(now uptime.Instant, r RenewResponse) {
 	p := c.peers[r.Voter]

@@ -11,15 +11,18 @@ import (
 //
 // Three records say how long a lease can be. Each rises before a longer lease is used, and falls only when none is left:
 //
-//	record       kept in           rises                               falls
-//	Profiles     the log           with a slower profile               when every node has found its lease Ordinary
-//	Extensions   the log           with a restart-hold                 when that node has, or RunningExtensions has ended
-//	Disk         a voter's disk    before it grants more than that     when no session of that voter lasts longer
+//	record       kept in          rises                      falls
+//	Profiles     the log          with a slower profile      when every node has confirmed that its lease is Ordinary
+//	Extensions   the log          with a restart-hold        when that node's lease is Ordinary, or RunningExtensions has seen it end
+//	Disk         a voter's disk   before a longer grant      when no session of that voter lasts longer
 //
-// The log also erases a restart-hold when its node reports that its daemon has ended. The disks still cover that lease.
+// Two commands lower a record of the log without that proof, and only the disks of the voters that granted the lease then cover it.
+// A node that reports the end of its daemon erases its restart-hold, but it serves nothing any more. And a node that has been removed
+// need not confirm a profile, which is one of the known gaps in ../README.md.
+//
+// The five parts of this file follow a lease from its request to its end.
 
-// provisional is the timing of a client until its process has replayed the log. All versions in a cluster rely on it.
-var provisional = Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: 10 * time.Millisecond}
+// 1. The records give the length of the two waits.
 
 // LongestLease has the records of the longest lease, as one node knows them.
 type LongestLease struct {
@@ -61,7 +64,10 @@ func (l LongestLease) Granted() time.Duration { return max(l.inLog(), l.Disk) }
 // lease, of which neither the log nor this node's disk knows.
 func (l LongestLease) InUse() time.Duration { return max(l.Granted(), provisional.Lease) }
 
-// What a client requests.
+// 2. A client requests only a lease that the log permits, or else the provisional one.
+
+// provisional is the timing of a client until its process has replayed the log. All versions in a cluster rely on it.
+var provisional = Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: 10 * time.Millisecond}
 
 // ProvisionalTiming returns the timing of a client until its process has replayed the log. disk is [LongestLease.Disk], or 0 on a
 // new node. A shorter lease on the disk takes precedence, so that failovers stay fast.
@@ -84,7 +90,7 @@ func (l LongestLease) extend(node string, timing Timing, wanted time.Duration) T
 	return timing
 }
 
-// What a voter grants.
+// 3. A voter grants only a lease that the log permits and its disk records.
 
 // limit shortens a request to the lease that the log permits its node. A node whose disk was rolled back may request the lease
 // of a profile from long ago.
@@ -131,6 +137,7 @@ func (v *Voter) adjustMaxLease(now uptime.Instant) []VoterAction {
 	return []VoterAction{StoreMaxLease{Lease: needed}}
 }
 
+// mayLowerMaxLease reports whether a startup wait for lease would outlast all grants, and the write is worthwhile.
 func (v *Voter) mayLowerMaxLease(now uptime.Instant, lease time.Duration) bool {
 	if lease > v.timing.Lease {
 		return false // an extended lease shrinks with every renewal, which is not worth a write each time
@@ -154,7 +161,7 @@ func (v *Voter) confirmMaxLease(lease time.Duration) {
 	v.storing = false
 }
 
-// What a node tells the log about its own lease.
+// 4. A node lets the log forget its longer lease only when that has ended.
 
 // LeaseClass says how a node's lease compares with the log's records.
 type LeaseClass int
@@ -171,8 +178,8 @@ const (
 	Unrecorded
 )
 
-// Classify returns the class of a node's lease. granted is how much longer any voter's grant to it lasts, and isExtending is true while it
-// wants a restart-hold.
+// Classify returns the class of a node's lease. granted is how much longer any voter's grant to it lasts, and isExtending is true
+// while it wants a restart-hold.
 func (l LongestLease) Classify(node string, profile Timing, granted time.Duration, isExtending bool) LeaseClass {
 	switch {
 	case granted > l.permittedTo(node):
@@ -183,7 +190,7 @@ func (l LongestLease) Classify(node string, profile Timing, granted time.Duratio
 	return Ordinary
 }
 
-// When the log may forget a restart-hold without the word of its node.
+// 5. Without the word of its node, the log forgets a restart-hold only when its whole length has passed.
 
 // RunningExtensions tells the leader whether an extended lease may still be running. Declaring a node failed erases its
 // restart-hold from the log, so that has to wait. The zero value is ready to use.

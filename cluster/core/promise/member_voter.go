@@ -1,10 +1,6 @@
 package promise
 
-import (
-	"time"
-
-	"vipd/cluster/uptime"
-)
+import "vipd/cluster/uptime"
 
 // Registration says how a process stands in the log.
 type Registration int
@@ -16,39 +12,6 @@ const (
 	Replaced                  // it has named another one since
 )
 
-// MemberVoterEvent is an input of [MemberVoter.Step].
-type MemberVoterEvent interface{ memberVoterEvent() }
-
-// Renewals are the requests that have arrived together, with what the node knows at that moment.
-type Renewals struct {
-	List []Renewal
-	// LogConfig is as in [LogConfigured].
-	LogConfig uint64
-	// MayPromise is false if the node's disk is damaged or was rolled back. It might then revive an old set of voters.
-	MayPromise bool
-	// HoldsWithoutLease is true while this host serves addresses that are not granted to it.
-	HoldsWithoutLease bool
-}
-
-// SaveFailed says that a [Save] could neither store the state nor erase it. The next process would trust an outdated state.
-type SaveFailed struct{}
-
-func (Tick) memberVoterEvent()           {}
-func (Suspended) memberVoterEvent()      {}
-func (View) memberVoterEvent()           {}
-func (Renewals) memberVoterEvent()       {}
-func (MaxLeaseStored) memberVoterEvent() {}
-func (SaveFailed) memberVoterEvent()     {}
-
-// MemberRenewed says that a renewal of a member has arrived, whether or not it is granted.
-type MemberRenewed struct {
-	Node    string
-	LeaseID LeaseID
-	Lease   time.Duration // as requested
-}
-
-func (MemberRenewed) voterAction() {}
-
 // MemberVoter is a [Voter] that follows the Raft log. It decides when a process may grant anything, to whom, and for how long.
 //
 //	                   a view names this process:                   a view names another process
@@ -59,13 +22,15 @@ func (MemberRenewed) voterAction() {}
 // A process that has its predecessor's saved state has forgotten nothing, so it also grants while it is unregistered.
 // After [SaveFailed] it has forgotten everything, and the next view starts another Voter.
 type MemberVoter struct {
-	name         string
-	seed         uint64
-	registration Registration
-	voter        *Voter         // nil while the process does not know how long to wait
-	forgotAt     uptime.Instant // when the process lost track of earlier grants
+	name string
+
+	voter    *Voter         // nil while the process does not know how long to wait
+	seed     uint64         // for the next Voter
+	forgotAt uptime.Instant // when the process lost track of earlier grants; the next Voter waits from then
+
 	view         View
-	isCurrent    bool // some view has been current
+	isCurrent    bool // some view has been current; see View.isCurrent
+	registration Registration
 	newcomers    newcomers
 }
 
@@ -101,6 +66,7 @@ func (m *MemberVoter) Step(now uptime.Instant, event MemberVoterEvent) []VoterAc
 	return nil
 }
 
+// stepVoter drops the event if there is no Voter.
 func (m *MemberVoter) stepVoter(now uptime.Instant, event VoterEvent) []VoterAction {
 	if m.voter == nil {
 		return nil
@@ -125,7 +91,7 @@ func (m *MemberVoter) follow(now uptime.Instant, view View) (actions []VoterActi
 		m.voter = NewVoter(m.name, m.forgotAt, m.seed, view.Timing, view.Longest.Granted())
 		actions = m.voter.storeInitialMaxLease(view.Longest.Disk)
 	}
-	if !m.isCurrent {
+	if !m.isCurrent { // The view may have a profile from long ago. Its voters do no harm, because only newer ones count.
 		return append(m.stepVoter(now, view.Voters), actions...)
 	}
 	return append(m.stepVoter(now, Batch[VoterEvent]{TimingChanged{view.Timing}, view.Voters}), actions...)
@@ -140,19 +106,26 @@ func (m *MemberVoter) handleRenewals(now uptime.Instant, renewals Renewals) (act
 			continue // The lease of a removed node must expire even if that node never learns of its removal.
 		}
 		actions = append(actions, MemberRenewed{Node: r.Node, LeaseID: r.Request.LeaseID, Lease: r.Request.Lease})
-		isNewcomer := m.newcomers.note(now, r.Node, m.view.Timing.Lease)
-		if isNewcomer && renewals.HoldsWithoutLease && r.Node != m.name {
-			continue
+		if request, isAdmitted := m.admit(now, r, renewals.HoldsWithoutLease); isAdmitted {
+			requests = append(requests, request)
 		}
-		if m.isCurrent { // An older view may lack a slower profile or a restart-hold. The disk still covers what is granted.
-			r.Request = m.view.Longest.limit(r)
-		}
-		requests = append(requests, r.Request)
 	}
 	if len(requests) == 0 || m.registration == Replaced || !renewals.MayPromise {
 		return actions
 	}
 	return append(actions, m.stepVoter(now, Batch[VoterEvent]{LogConfigured{renewals.LogConfig}, requests})...)
+}
+
+// admit returns a member's request as the Voter may see it, or false if that member has to wait; see [newcomers].
+func (m *MemberVoter) admit(now uptime.Instant, r Renewal, holdsWithoutLease bool) (RenewRequest, bool) {
+	isNewcomer := m.newcomers.note(now, r.Node, m.view.Timing.Lease)
+	if isNewcomer && holdsWithoutLease && r.Node != m.name {
+		return RenewRequest{}, false
+	}
+	if m.isCurrent { // An older view may lack a slower profile or a restart-hold. The disk still covers what is granted.
+		r.Request = m.view.Longest.limit(r)
+	}
+	return r.Request, true
 }
 
 // isMember reports whether a node may renew. Until the log has been replayed, a stranger may have joined in the rest of it.

@@ -147,7 +147,7 @@ var omissions = []omission{
 	{"a voter that cannot save forgets its grants",
 		"\t\tm.voter = nil\n", "", "StartupWaitBegins", failed},
 	{"a host without a lease lets its own client come first",
-		"isNewcomer && renewals.HoldsWithoutLease", "isNewcomer && false", "OwnClientComesFirst", failed},
+		"isNewcomer && holdsWithoutLease", "isNewcomer && false", "OwnClientComesFirst", failed},
 
 	// A client and its log.
 	{"a client uses no profile before it has replayed the log",

@@ -19,7 +19,7 @@ import (
 //	          |     under A                 |     their grants from A until they end|
 //
 // A commit means that a quorum of B has stored it. That quorum shares a voter with every quorum of A, so no lease under A is
-// renewed after the commit, and the longest lease later there is none.
+// renewed after the commit. When the longest lease has passed since then, none is left; longest_lease.go says how long that is.
 
 // Quorum returns how many of a number of voters form a quorum.
 func Quorum(voters int) int { return voters/2 + 1 }
@@ -115,26 +115,9 @@ func (c *Client) setVoters(voters VotersCommitted) {
 			a.carriedUntil = max(a.carriedUntil, c.quorumExpiry(a.granted))
 		}
 	}
-	oldPeers := c.peers
 	c.voters = voters
-	c.peers = map[string]*peer{}
+	c.setPeers(voters.Names)
 	c.renewNow = true
-
-	var usedBits voterSet
-	for _, name := range voters.Names {
-		if p := oldPeers[name]; p != nil {
-			c.peers[name] = p
-			usedBits |= p.bit
-		}
-	}
-	c.dropGrants(^usedBits)
-	for _, name := range voters.Names {
-		if c.peers[name] == nil {
-			lowestFree := ^usedBits & (usedBits + 1)
-			c.peers[name] = &peer{bit: lowestFree}
-			usedBits |= lowestFree
-		}
-	}
 }
 
 // grantedUntil returns until when an address is safe to hold. expiry is that of its grants from the current voters.
