@@ -28,6 +28,7 @@ type logEntry struct {
 	voters    []string
 	config    uint64 // the index of the entry that has set the voters
 	lease     time.Duration
+	slower    time.Duration // the lease of an earlier profile that has not been confirmed as unused, or 0
 	extension time.Duration // of the holder
 	holder    Membership
 	entry     Entry // under the holder's name
@@ -39,7 +40,7 @@ func (e logEntry) view(disk time.Duration) View {
 	view := View{
 		Voters:  VotersCommitted{Index: e.config, Names: e.voters},
 		Timing:  Timing{Renew: 100 * ms, Lease: e.lease},
-		Longest: LongestLease{Profiles: e.lease, Disk: disk},
+		Longest: LongestLease{Profiles: max(e.lease, e.slower), Disk: disk},
 		Members: map[string]Membership{holderName: e.holder},
 		Entry:   OwnEntry,
 	}

@@ -100,6 +100,19 @@ func setLease(lease time.Duration) func(*logEntry) { return func(e *logEntry) { 
 func setHolder(m Membership) func(*logEntry)       { return func(e *logEntry) { e.holder = m } }
 func setEntry(entry Entry) func(*logEntry)         { return func(e *logEntry) { e.entry = entry } }
 
+func shortenLease(lease time.Duration) func(*logEntry) {
+	return func(e *logEntry) {
+		e.slower = e.lease
+		e.lease = lease
+	}
+}
+
+// confirmProfile is the holder's confirmation of the profile in the previous entry.
+func confirmProfile(e *logEntry) {
+	e.slower = 0
+	e.isDue = func(w *memberWorld) bool { return w.holder.seen == w.appended && isOrdinary(w) }
+}
+
 func extend(e *logEntry) {
 	e.extension = longLease
 	e.isDue = wantsExtension
@@ -135,6 +148,10 @@ var memberSearches = []memberSearch{
 	{
 		name: "the logs are replayed", log: logOf(longLease, setLease(fastLease)), committed: 1, extends: true,
 		faults: []memberEvent{holderReplays, voterReplays}, maxFaults: 2,
+	},
+	{
+		name: "a faster profile is confirmed", log: logOf(longLease, shortenLease(fastLease), confirmProfile),
+		faults: []memberEvent{voterRollsBack},
 	},
 	{name: "the holder is removed", log: logOf(lanLease, setHolder(Leaving), setHolder(Stranger))},
 	{name: "the holder is a copy", log: logOf(lanLease, setEntry(OtherAddress)), committed: 1},
