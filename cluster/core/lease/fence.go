@@ -24,13 +24,19 @@ type FenceOptions struct {
 // [Fence.Pass] wants it, so the host never serves a released address, however late either of them acts.
 //
 // The kernel has a set of passing addresses and one deadline for all of them. The Fence maintains this invariant: the deadline is
-// never later than the permission of any address that may be in the set. It sets the alarm to the same deadline.
+// never later than the permission of any address that may be in the set. It holds for three reasons:
+//
+//   - The [fenceSet] has every address that may be in the kernel's set, and computes the deadline that covers them all.
+//   - An address enters the set only if it is permitted, and a shut fence is opened only with an empty set.
+//   - Whatever changes that deadline calls arm, which has the [fenceTimer] move the kernel's or shut the fence.
 //
 // Moving the deadline is fast. Changing the set takes an nftables transaction, which may block for seconds while another program
-// loads a firewall. Nothing in this file waits for one; fence_transactions.go has the methods that do. All methods are safe for
-// concurrent use.
+// loads a firewall. Nothing in this file waits for one; fence_transactions.go and fence_repair.go have the methods that do. All
+// methods are safe for concurrent use.
 type Fence struct {
 	options FenceOptions
+	alarm   alarm // has the same deadline as the kernel, in case another program removes the fence
+	// changed is notified when the fence needs a call of Pass or Restore.
 	changed *loop.Topic
 	// blocked is notified when addresses have left the set or the fence was shut, so that the Server can remove them from the host.
 	blocked loop.Topic
@@ -40,30 +46,29 @@ type Fence struct {
 	mu          loop.Mutex // guards the following fields; never held during a transaction
 	set         fenceSet
 	timer       fenceTimer
+	served      recentlyServed
 	alarmAt     uptime.Instant // when the alarm may ring
 	isRestoring bool           // the fence is being recreated, and some addresses pass without being guarded
 }
 
 func newFence(o FenceOptions, changed *loop.Topic) *Fence {
-	f := &Fence{options: o, changed: changed, set: newFenceSet()}
+	f := &Fence{options: o, alarm: alarm{o.Alarm, o.Log}, changed: changed, set: newFenceSet(), served: recentlyServed{}}
 	f.timer = fenceTimer{kernel: o.Kernel, clock: o.Clock, log: o.Log, changed: changed, blocked: &f.blocked}
 	return f
 }
 
-// The Gate's permissions.
-
+// permit lets Pass add ips. The deadline must cover their permissions already.
 func (f *Fence) permit(ips []netip.Addr) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.set.permit(ips)
 }
 
+// forbid withdraws the permission of ips. Those that pass hold the deadline back until they have been blocked.
 func (f *Fence) forbid(ips []netip.Addr) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, ip := range ips {
-		delete(f.set.permitted, ip)
-	}
+	f.set.forbid(ips)
 	f.revokeForbidden()
 }
 
@@ -78,13 +83,7 @@ func (f *Fence) permitOnly(ips []netip.Addr, until uptime.Instant) (mustBlock bo
 	return len(f.set.revoked) > 0
 }
 
-// revokeForbidden does nothing with `fence: none`, where nothing can be blocked. The caller holds mu.
-func (f *Fence) revokeForbidden() {
-	if f.Enforced() {
-		f.set.revokeForbidden()
-	}
-}
-
+// setDeadline sets until when the permitted addresses may pass. A deadline of 0 shuts the fence now.
 func (f *Fence) setDeadline(at uptime.Instant) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -92,12 +91,12 @@ func (f *Fence) setDeadline(at uptime.Instant) {
 	f.arm()
 }
 
+// extendRevoked lets the addresses that wait to be blocked pass for as long as they are still granted. The kernel learns of that
+// with the next deadline.
 func (f *Fence) extendRevoked(grantedUntil func(netip.Addr) uptime.Instant) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for ip, until := range f.set.revoked {
-		f.set.revoked[ip] = max(until, grantedUntil(ip))
-	}
+	f.set.extendRevoked(grantedUntil)
 }
 
 // shut withdraws all permissions.
@@ -121,7 +120,25 @@ func (f *Fence) adopt(ips []netip.Addr, deadline uptime.Instant) {
 	f.timer.markOpened(deadline)
 }
 
-// The deadline.
+// refresh restarts the kernel's timeouts for an unchanged deadline.
+func (f *Fence) refresh() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if deadline := f.set.deadline(); deadline != 0 {
+		f.setAlarm(deadline)
+		if f.timer.phase == fenceOpen {
+			f.timer.extend(deadline)
+		}
+	}
+}
+
+// revokeForbidden marks what passes without a permission for blocking. It does nothing with `fence: none`, where nothing can be
+// blocked. The caller holds mu.
+func (f *Fence) revokeForbidden() {
+	if f.Enforced() {
+		f.set.revokeForbidden()
+	}
+}
 
 // arm restores the invariant after a change of the set or the permissions. Reopening a fence takes a transaction, so that is left to
 // Pass. The caller holds mu.
@@ -136,22 +153,11 @@ func (f *Fence) arm() {
 	}
 }
 
-// refresh restarts the kernel's timeouts for an unchanged deadline.
-func (f *Fence) refresh() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if deadline := f.set.deadline(); deadline != 0 {
-		f.setAlarm(deadline)
-		if f.timer.phase == fenceOpen {
-			f.timer.extend(deadline)
-		}
-	}
-}
-
-// setAlarm needs mu.
+// setAlarm gives the helper process and the Observer a deadline that the kernel is about to get. The caller holds mu.
 func (f *Fence) setAlarm(deadline uptime.Instant) {
 	now := f.options.Clock.Now()
-	f.options.Observer.FenceArmed(now, deadline, f.timer.phase == fenceOpen && len(f.set.passing) > 0 && f.Enforced())
+	isPassing := f.timer.phase == fenceOpen && len(f.set.passing) > 0 && f.Enforced()
+	f.options.Observer.FenceArmed(now, deadline, isPassing)
 	f.alarmAt = now.Add(hostclock.TimeoutWithin(deadline.Sub(now)))
-	setAlarm(f.options.Alarm, deadline, f.options.Log)
+	f.alarm.set(deadline)
 }

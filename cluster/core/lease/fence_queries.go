@@ -92,7 +92,7 @@ func (f *Fence) passesOnly(matches func(netip.Addr) bool) bool {
 func (f *Fence) hasServed(ip netip.Addr) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.set.hasServed(f.options.Clock.Now(), ip)
+	return f.set.passing[ip] || f.served.has(f.options.Clock.Now(), ip)
 }
 
 // permitted returns those of addresses that may be added to the set.

@@ -4,14 +4,9 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"time"
 
 	"vipd/cluster/uptime"
 )
-
-// vacantAfter is how long this host remembers that it served an address. Voters forget the holder when its lease
-// expires and then call the address vacant, and the conflict probe that follows would prolong a short outage.
-const vacantAfter = time.Minute
 
 // fenceSet keeps account of the addresses in the kernel's set. It does no I/O.
 //
@@ -28,15 +23,13 @@ type fenceSet struct {
 	permittedUntil uptime.Instant                // 0 if nothing is permitted
 	passing        map[netip.Addr]bool           // what may be in the kernel's set, whether revoked or not
 	revoked        map[netip.Addr]uptime.Instant // the passing addresses that have to be blocked, with the end of their permission
-	servedUntil    map[netip.Addr]uptime.Instant // addresses that have stopped passing recently
 }
 
 func newFenceSet() fenceSet {
 	return fenceSet{
-		permitted:   map[netip.Addr]bool{},
-		passing:     map[netip.Addr]bool{},
-		revoked:     map[netip.Addr]uptime.Instant{},
-		servedUntil: map[netip.Addr]uptime.Instant{},
+		permitted: map[netip.Addr]bool{},
+		passing:   map[netip.Addr]bool{},
+		revoked:   map[netip.Addr]uptime.Instant{},
 	}
 }
 
@@ -57,6 +50,13 @@ func (s *fenceSet) permit(ips []netip.Addr) {
 	}
 }
 
+// forbid takes effect on a passing address with revokeForbidden.
+func (s *fenceSet) forbid(ips []netip.Addr) {
+	for _, ip := range ips {
+		delete(s.permitted, ip)
+	}
+}
+
 // revokeForbidden revokes whatever passes without being permitted any more. Call it before permittedUntil moves.
 func (s *fenceSet) revokeForbidden() {
 	deadline := s.deadline()
@@ -64,6 +64,13 @@ func (s *fenceSet) revokeForbidden() {
 		if _, isRevoked := s.revoked[ip]; !isRevoked && !s.permitted[ip] {
 			s.revoked[ip] = deadline
 		}
+	}
+}
+
+// extendRevoked moves the end of each revoked address's permission, and never to an earlier time.
+func (s *fenceSet) extendRevoked(grantedUntil func(netip.Addr) uptime.Instant) {
+	for ip, until := range s.revoked {
+		s.revoked[ip] = max(until, grantedUntil(ip))
 	}
 }
 
@@ -95,17 +102,10 @@ func (s *fenceSet) add(wanted []netip.Addr) (added []netip.Addr) {
 	return added
 }
 
-// remove records that ips have been blocked, and last passed at servedUntil.
-func (s *fenceSet) remove(ips []netip.Addr, servedUntil uptime.Instant) {
-	maps.DeleteFunc(s.servedUntil, func(_ netip.Addr, at uptime.Instant) bool { return servedUntil.Sub(at) > vacantAfter })
+// remove records that ips have been blocked.
+func (s *fenceSet) remove(ips []netip.Addr) {
 	for _, ip := range ips {
-		s.servedUntil[ip] = servedUntil
 		delete(s.passing, ip)
 		delete(s.revoked, ip)
 	}
-}
-
-// hasServed reports whether ip passes, or did within vacantAfter.
-func (s *fenceSet) hasServed(now uptime.Instant, ip netip.Addr) bool {
-	return s.passing[ip] || (s.servedUntil[ip] != 0 && now.Sub(s.servedUntil[ip]) <= vacantAfter)
 }

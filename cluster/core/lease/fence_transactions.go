@@ -33,6 +33,16 @@ func (f *Fence) Pass(want []netip.Addr) (added []netip.Addr, ok bool) {
 	return added, true
 }
 
+// Guard sets the addresses whose packets the fence drops unless they pass; see [platform.Fence]. After an error the
+// fence counts as broken.
+func (f *Fence) Guard(all, shared []netip.Addr) error {
+	err := f.options.Kernel.Guard(all, shared)
+	if err != nil {
+		f.markBroken(err)
+	}
+	return err
+}
+
 // blockRevoked removes the revoked addresses from the set.
 func (f *Fence) blockRevoked() {
 	defer f.beginTransactions()()
@@ -41,7 +51,7 @@ func (f *Fence) blockRevoked() {
 	}
 }
 
-// beginTransactions takes both locks, as the unexported methods below require.
+// beginTransactions takes both locks, as unlocked, block, noteBlocked, reopen and openEmpty require.
 func (f *Fence) beginTransactions() (end func()) {
 	f.transaction.Lock()
 	f.mu.Lock()
@@ -73,7 +83,8 @@ func (f *Fence) block(ips []netip.Addr) bool {
 
 // noteBlocked records that ips no longer pass the fence, and so no longer hold its deadline back.
 func (f *Fence) noteBlocked(ips []netip.Addr) {
-	f.set.remove(ips, min(f.options.Clock.Now(), f.timer.armedUntil))
+	f.set.remove(ips)
+	f.served.add(ips, min(f.options.Clock.Now(), f.timer.armedUntil))
 	f.arm()
 	f.blocked.Notify()
 }
@@ -97,88 +108,6 @@ func (f *Fence) openEmpty() bool {
 	f.timer.markOpened(deadline)
 	f.arm() // The deadline may have moved during the transaction.
 	return f.timer.phase == fenceOpen
-}
-
-// Guard sets the addresses whose packets the fence drops unless they pass; see [platform.Fence]. After an error the
-// fence counts as broken.
-func (f *Fence) Guard(all, shared []netip.Addr) error {
-	err := f.options.Kernel.Guard(all, shared)
-	if err != nil {
-		f.markBroken(err)
-	}
-	return err
-}
-
-// Verify checks that the kernel still has the fence as vipd created it, and marks it as broken if not.
-func (f *Fence) Verify() {
-	switch err := f.options.Kernel.Verify(); {
-	case errors.Is(err, fence.ErrGone):
-		f.markBroken(err)
-	case err != nil:
-		f.options.Log.Warn("cannot verify the fence", "error", err)
-	}
-}
-
-func (f *Fence) markBroken(err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.timer.markBroken(err)
-}
-
-// Restore recreates a broken fence. The addresses that this host serves under a valid lease keep passing throughout, and
-// all others are blocked. If another program removes the new fence too, Restore returns nil and the fence is broken
-// again.
-func (f *Fence) Restore() error {
-	defer f.beginTransactions()()
-	f.timer.beginRepair()
-	f.isRestoring = true
-	err := f.recreate()
-	f.isRestoring = false
-	if errors.Is(err, fence.ErrGone) {
-		f.timer.markBroken(err)
-		return nil
-	}
-	if err != nil {
-		f.timer.failRepair()
-		f.forgetIfExpired()
-	}
-	return err
-}
-
-// recreate leaves the served addresses unguarded until the new fence is open, so that they lose no packet.
-func (f *Fence) recreate() error {
-	var serving, others []netip.Addr
-	hasLease := f.options.Clock.Now().Before(f.set.deadline())
-	for ip := range f.set.passing {
-		if hasLease && f.set.mayStay(ip) {
-			serving = append(serving, ip)
-		} else {
-			others = append(others, ip)
-		}
-	}
-	if err := f.unlocked(func() error { return f.options.Kernel.Restore(serving) }); err != nil {
-		return err
-	}
-	f.noteBlocked(others)
-	switch {
-	case len(serving) == 0:
-	case f.openEmpty():
-		return f.unlocked(func() error { return f.options.Kernel.Pass(serving) })
-	case f.timer.phase != fenceBroken:
-		f.block(serving)
-	}
-	return nil
-}
-
-// forgetIfExpired records all addresses as blocked if the fence's deadline has passed, so that revoked addresses can be released
-// while Restore keeps failing.
-//
-// An expired fence drops every guarded address, and a restored one keeps dropping an address until Pass adds it. If the fence is
-// missing, the kernel drops nothing, and the only protection is that a release also waits until the address has left the host.
-func (f *Fence) forgetIfExpired() {
-	if !f.options.Clock.Now().Before(f.timer.armedUntil) {
-		f.noteBlocked(f.set.except(nil))
-	}
 }
 
 // leftAs is how a process leaves the fence behind.

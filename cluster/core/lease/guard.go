@@ -23,7 +23,8 @@ const guardTimeout = time.Second
 //	unknown ------------> withheld ------------------------> servable ------------------------------------> unknown
 //	                      guarded   or guardTimeout passes   guarded      and gone from this host
 //
-// A new process begins with the addresses in the [GuardFile], which [OpenHost] has guarded before anything else runs.
+// A new process begins with the addresses in the [GuardFile], which [OpenHost] has guarded before anything else runs. It withholds
+// none of those. Only the [Server] uses a guard, under its lock.
 type guard struct {
 	fence *Fence
 	file  *GuardFile
@@ -31,10 +32,10 @@ type guard struct {
 	// guardedByAll reports whether all other live members guard the addresses of the specification with this index.
 	guardedByAll func(specIndex uint64) bool
 
-	current   storage.Guard
-	specIndex uint64 // of the specification that current was computed from
-	isFinal   bool   // current only changes with the specification
-	unguarded unguardedAddresses
+	current   storage.Guard      // what the fence guards
+	specIndex uint64             // of the specification that current was computed from
+	isFinal   bool               // current only changes with the specification
+	unguarded unguardedAddresses // what is withheld
 }
 
 // update follows the specification, and reports whether it had anything new to look at. isMember is true if view has this node, and

@@ -36,7 +36,7 @@ func (h Hooks) Exec(ctx context.Context, c script.Command) (output string, err e
 		return "", script.ErrLeaseEnded
 	}
 	ips := g.IPs()
-	c.Leased = slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !h.Lease.gate.Permits(ip, true) })
+	c.Leased = slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !h.Lease.gate.permitsWithoutLease(ip) })
 	if c.Leased {
 		if !h.Lease.scripts.begin(ips) {
 			return "", script.ErrLeaseEnded

@@ -44,49 +44,62 @@ func OpenHost(o HostOptions) (*Host, error) {
 	return h, nil
 }
 
+// open takes control of the fence first, so that the previous process's addresses are either adopted or blocked from then on.
 func (h *Host) open() error {
-	log := h.options.Log
-	h.GuardFile.load(h.options.Dir, log)
+	o := h.options
+	h.GuardFile.load(o.Dir, o.Log)
 	hold, mayAdopt, err := h.takeHold()
 	if err != nil {
 		return err
 	}
 	h.GuardFile.include(hold.Addresses)
 
-	fence := NoFence()
-	if mayAdopt {
-		fence, err = h.options.Kernel.AdoptFence()
-		if err != nil {
-			log.Warn("cannot adopt the previous process's fence", "error", err)
-			mayAdopt = false
-		}
+	fence, isAdopted, err := h.openFence(mayAdopt)
+	if err != nil {
+		return err
 	}
-	if h.options.Enforced && !mayAdopt {
-		guard := h.GuardFile.Get()
-		fence, err = h.options.Kernel.OpenFence(guard.Addresses, guard.Shared)
-		if err != nil {
-			return fmt.Errorf("create the fence: %w; `fence: none` runs without it, "+
-				"at the risk of split brain if the daemon hangs", err)
-		}
-	}
-	h.Gate = NewGate(FenceOptions{Kernel: fence, Alarm: h.options.Alarm, Clock: h.options.Clock, Log: log, Observer: h.options.Observer})
+	h.Gate = NewGate(FenceOptions{Kernel: fence, Alarm: o.Alarm, Clock: o.Clock, Log: o.Log, Observer: o.Observer})
 	h.GuardFile.include(fence.Guarded())
 
-	addresses, err := h.options.Kernel.OpenAddresses()
+	addresses, err := o.Kernel.OpenAddresses()
 	if err != nil {
 		return err
 	}
 	h.Addresses = addresses
+	if isAdopted {
+		return h.adoptOrRemove(hold, fence)
+	}
+	return h.removeLeftovers()
+}
 
+// openFence returns the previous process's fence as it is, if that is permitted and possible. Otherwise it returns a shut one.
+func (h *Host) openFence(mayAdopt bool) (fence platform.Fence, isAdopted bool, err error) {
+	if !h.options.Enforced {
+		return NoFence(), false, nil
+	}
 	if mayAdopt {
-		err := h.adopt(hold, fence)
-		if err == nil {
-			return nil
+		if fence, err = h.options.Kernel.AdoptFence(); err == nil {
+			return fence, true, nil
 		}
-		log.Warn("cannot adopt the previous process's addresses", "error", err)
-		if err := h.Gate.Fence.Restore(); err != nil {
-			return err
-		}
+		h.options.Log.Warn("cannot adopt the previous process's fence", "error", err)
+	}
+	guard := h.GuardFile.Get()
+	if fence, err = h.options.Kernel.OpenFence(guard.Addresses, guard.Shared); err != nil {
+		return nil, false, fmt.Errorf("create the fence: %w; `fence: none` runs without it, "+
+			"at the risk of split brain if the daemon hangs", err)
+	}
+	return fence, false, nil
+}
+
+// adoptOrRemove takes over the addresses behind an adopted fence. If that fails, it shuts the fence and removes them.
+func (h *Host) adoptOrRemove(hold storage.RestartHold, fence platform.Fence) error {
+	err := h.adopt(hold, fence)
+	if err == nil {
+		return nil
+	}
+	h.options.Log.Warn("cannot adopt the previous process's addresses", "error", err)
+	if err := h.Gate.Fence.Restore(); err != nil {
+		return err
 	}
 	return h.removeLeftovers()
 }

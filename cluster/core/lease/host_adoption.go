@@ -40,8 +40,8 @@ func (h *Host) SaveHold(hold storage.RestartHold) error {
 	return nil
 }
 
-// takeHold reads and deletes what the previous process saved with SaveHold, and reports whether this process may adopt
-// it. It returns the zero value if there is none.
+// takeHold reads and deletes what the previous process saved with SaveHold, and reports whether its lease may be
+// continued. It returns the zero value if there is none.
 func (h *Host) takeHold() (hold storage.RestartHold, mayAdopt bool, err error) {
 	log := h.options.Log
 	hold, found, err := h.options.Dir.TakeHold()
@@ -62,7 +62,7 @@ func (h *Host) takeHold() (hold storage.RestartHold, mayAdopt bool, err error) {
 		log.Warn("cannot adopt the previous process's lease", "error", err)
 		return hold, false, nil
 	}
-	return hold, h.options.Enforced, nil
+	return hold, true, nil
 }
 
 // adopt takes over the addresses that are still on the host and still pass the fence. That may be fewer than hold

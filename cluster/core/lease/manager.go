@@ -51,8 +51,14 @@ type Options struct {
 
 // Manager feeds this node's two sides of the lease protocol with time, messages and the Raft log. It decides nothing.
 //
-// The goroutine that has an input runs the step itself. A step never waits for the disk or for an nftables transaction, because
-// either can block for longer than a lease. Those run in goroutines of their own and report back with another step.
+// Each input is handled in a step, which the goroutine that has the input runs itself:
+//
+//	beginStep   both sides learn of a suspension, and the Voter of a new view
+//	the input   datagrams, the timer, claims, a release, or a write that has finished
+//	endStep     the Lease learns of the new view, both sides do what is due, and the timer is set
+//
+// A step never waits for the disk or for an nftables transaction, because either can block for longer than a lease. Those run in
+// goroutines of their own and report back with another step.
 //
 // All methods are safe for concurrent use. Before Run has started and after it has returned, inputs are dropped.
 type Manager struct {
@@ -69,6 +75,13 @@ type Manager struct {
 	suspensions *platform.Suspensions
 	followed    logState
 	newView     *promise.View // that the Lease has yet to follow, or nil
+}
+
+// sharedParts are what the Manager gives to both sides.
+type sharedParts struct {
+	steps   *stepper
+	outbox  *outbox
+	changed *loop.Topic // see Lease.Changes
 }
 
 // logState is everything on which the view of the two sides depends.
@@ -88,11 +101,12 @@ func NewManager(o Options) *Manager {
 		suspensions: platform.SuspensionsOf(o.Clock),
 	}
 	m.steps = &stepper{begin: m.beginStep, end: m.endStep}
-	changed := new(loop.Topic)
-	file := newStateFile(o, m.suspensions.Total)
+	shared := sharedParts{steps: m.steps, outbox: m.outbox, changed: new(loop.Topic)}
+	id := newLeaseID(o.RestartHold)
+	file := newStateFile(o, id, m.suspensions.Total)
 	predecessor := file.load()
-	m.Lease = newLease(o, m.steps, m.outbox, changed, predecessor)
-	m.Voter = newVoter(o, m.steps, m.outbox, changed, file, predecessor, m.Lease.id)
+	m.Lease = newLease(o, shared, id, predecessor)
+	m.Voter = newVoter(o, shared, id, file, predecessor)
 	return m
 }
 
@@ -122,18 +136,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	return err
 }
 
-// onEach calls handle for every signal until ctx ends.
-func onEach(ctx context.Context, signals <-chan struct{}, handle func()) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-signals:
-			handle()
-		}
-	}
-}
-
+// start permits steps, and takes the first.
 func (m *Manager) start(timer platform.Timer) {
 	m.steps.start(func() { m.timer.host = timer })
 	// The first step gives the voter a view, upon which it saves its state. The next process trusts only its immediate
@@ -141,6 +144,7 @@ func (m *Manager) start(timer platform.Timer) {
 	m.catchUp()
 }
 
+// stop ends the steps. Nothing renews the lease afterwards.
 func (m *Manager) stop() {
 	m.steps.stop(func() {
 		m.Voter.stop()

@@ -20,7 +20,7 @@ import (
 // isFenced reports whether the kernel drops ip. An address that may pass without a lease counts too, because its group has given up
 // the guarantee. It is never blocked, and a client that waited for that could not start a new session with the voters.
 func (l *Lease) isFenced(ip netip.Addr) bool {
-	return l.gate.Fence.drops(ip) || l.gate.Permits(ip, true)
+	return l.gate.Fence.drops(ip) || l.gate.permitsWithoutLease(ip)
 }
 
 // ConfirmRemoved releases each revoked address that is gone from the host. remaining lists the virtual IPs that are still there.

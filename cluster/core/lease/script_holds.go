@@ -16,8 +16,7 @@ import (
 // A script may finish after its address has been revoked, but renewals no longer prolong it. scriptHolds is safe for concurrent use.
 type scriptHolds struct {
 	gate  *Gate
-	alarm platform.Alarm
-	log   *slog.Logger
+	alarm alarm
 
 	mu         loop.Mutex // taken before the Gate's
 	byAddress  map[netip.Addr]*scriptHold
@@ -32,8 +31,8 @@ type scriptHold struct {
 // longAgo is an instant that has passed. Unlike 0, it makes an alarm ring.
 const longAgo = uptime.Instant(1)
 
-func newScriptHolds(gate *Gate, alarm platform.Alarm, log *slog.Logger) *scriptHolds {
-	return &scriptHolds{gate: gate, alarm: alarm, log: log, byAddress: map[netip.Addr]*scriptHold{}}
+func newScriptHolds(gate *Gate, helper platform.Alarm, log *slog.Logger) *scriptHolds {
+	return &scriptHolds{gate: gate, alarm: alarm{helper, log}, byAddress: map[netip.Addr]*scriptHold{}}
 }
 
 // begin holds ips for a script until end is called. It holds none, and returns false, unless all are granted.
@@ -42,7 +41,7 @@ func newScriptHolds(gate *Gate, alarm platform.Alarm, log *slog.Logger) *scriptH
 func (s *scriptHolds) begin(ips []netip.Addr) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !s.gate.Permits(ip, false) }) {
+	if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !s.gate.permitsByGrant(ip) }) {
 		return false
 	}
 	for _, ip := range ips {
@@ -139,12 +138,6 @@ func (s *scriptHolds) deadline() uptime.Instant {
 // setAlarm leaves the alarm as it is if there is no deadline. The caller holds mu.
 func (s *scriptHolds) setAlarm() {
 	if deadline := s.deadline(); deadline != 0 {
-		setAlarm(s.alarm, deadline, s.log)
-	}
-}
-
-func setAlarm(alarm platform.Alarm, deadline uptime.Instant, log *slog.Logger) {
-	if err := alarm.Set(int64(deadline)); err != nil {
-		log.Warn("cannot tell the helper process when the lease ends", "error", err)
+		s.alarm.set(deadline)
 	}
 }

@@ -55,7 +55,7 @@ type stateFile struct {
 	isErased bool           // the state was erased instead of saved, for lack of budget
 }
 
-func newStateFile(o Options, suspended func() time.Duration) *stateFile {
+func newStateFile(o Options, leaseID promise.LeaseID, suspended func() time.Duration) *stateFile {
 	return &stateFile{
 		store:     o.RuntimeStore,
 		clock:     o.Clock,
@@ -64,6 +64,7 @@ func newStateFile(o Options, suspended func() time.Duration) *stateFile {
 		bootID:    o.BootID,
 		dataDirID: o.Self.DataDirID,
 		opened:    o.Disk.Opened(),
+		leaseID:   leaseID,
 	}
 }
 

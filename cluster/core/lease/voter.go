@@ -44,30 +44,27 @@ type Voter struct {
 	machine *promise.MemberVoter
 	file    *stateFile
 	disk    *maxLeaseWriter
-	nodeOf  map[promise.LeaseID]string
+	nodeOf  map[promise.LeaseID]string // where to send the responses to each client
 }
 
 // newVoter returns the voter of the process whose own client has the given ID.
-func newVoter(
-	o Options, steps *stepper, outbox *outbox, changed *loop.Topic, file *stateFile, predecessor *savedState, own promise.LeaseID,
-) *Voter {
+func newVoter(o Options, shared sharedParts, own promise.LeaseID, file *stateFile, predecessor *savedState) *Voter {
 	var saved *promise.VoterState
 	if predecessor != nil {
 		saved = &predecessor.Voter
 	}
-	file.leaseID = own
 	v := &Voter{
 		Renewals: newRenewals(o),
 		Resumed:  saved != nil,
 		log:      o.Log,
 		fatal:    o.Fatal,
-		changed:  changed,
-		outbox:   outbox,
+		changed:  shared.changed,
+		outbox:   shared.outbox,
 		machine:  promise.NewMemberVoter(o.Self.Node, o.Clock.Now(), rand.Uint64()>>1, saved),
 		file:     file,
 		nodeOf:   map[promise.LeaseID]string{own: o.Self.Node},
 	}
-	v.disk = &maxLeaseWriter{disk: o.Disk, log: o.Log, steps: steps, confirm: v.step}
+	v.disk = &maxLeaseWriter{disk: o.Disk, log: o.Log, steps: shared.steps, confirm: v.step}
 	v.status.Store(&VoterStatus{})
 	return v
 }
@@ -75,6 +72,7 @@ func newVoter(
 // Status returns the state of the voter. It is safe for concurrent use, and never waits for a step.
 func (v *Voter) Status() VoterStatus { return *v.status.Load() }
 
+// follow gives the state machine a new view.
 func (v *Voter) follow(now uptime.Instant, view promise.View) {
 	v.Renewals.setVoters(now, view.Voters.Names)
 	v.step(now, view)
@@ -89,7 +87,7 @@ func (v *Voter) step(now uptime.Instant, event promise.MemberVoterEvent) {
 			v.Renewals.record(now, action.Node, action.Lease)
 		case promise.Save:
 			if !v.save(now) {
-				return
+				return // No client may learn of a grant that the next process would not honor.
 			}
 		case promise.StoreMaxLease:
 			v.disk.store(action.Lease)
@@ -123,6 +121,7 @@ func (v *Voter) finishStep(now uptime.Instant) {
 	v.publish()
 }
 
+// publish updates what Status returns.
 func (v *Voter) publish() {
 	voter, registration := v.machine.Voter(), v.machine.Registration()
 	before, after := v.Status(), VoterStatus{
