@@ -75,6 +75,9 @@ type Suspensions struct {
 // SuspensionsOf starts detecting suspends with the given clock.
 func SuspensionsOf(c Clock) *Suspensions { return &Suspensions{c, c.Suspended()} }
 
+// Backdate makes the next call of Since report all suspends after the host had been suspended for the given total.
+func (s *Suspensions) Backdate(total time.Duration) { s.total = total }
+
 // Total returns how long the host had been suspended at the last call of Since.
 func (s *Suspensions) Total() time.Duration { return s.total }
 

@@ -226,6 +226,7 @@ func (n *testNode) reboot() {
 // restartAndAdopt starts a new process that continues the previous one's lease, as under a restart-hold.
 func (n *testNode) restartAndAdopt() {
 	adopted := &Adopted{Client: n.State()}
+	adopted.Suspended = n.suspensions.Total()
 	for _, ip := range n.fence.Passing() {
 		adopted.OnHost = append(adopted.OnHost, vip.Address{Prefix: netip.PrefixFrom(ip, 24)})
 	}

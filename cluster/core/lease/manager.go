@@ -107,6 +107,9 @@ func NewManager(o Options) *Manager {
 	predecessor := file.load()
 	m.Lease = newLease(o, shared, id, predecessor)
 	m.Voter = newVoter(o, shared, id, file, predecessor)
+	if adopted := o.RestartHold.Adopted; adopted != nil {
+		m.suspensions.Backdate(adopted.Suspended) // The machine may have been suspended since OpenHost checked that.
+	}
 	return m
 }
 

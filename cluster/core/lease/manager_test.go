@@ -730,3 +730,16 @@ func TestStateFromBeforeASuspensionIsNotResumed(t *testing.T) {
 	b.restart()
 	clustertest.Diff(t, "resumed", false, b.Voter.Resumed)
 }
+
+// OpenHost refuses to adopt a lease after a suspension, and the Manager abandons it after one. That includes a suspension between
+// the two.
+func TestSuspensionDuringAdoption(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.extendLease(5 * lease)
+	c.run(lease)
+	a.partitioned = true
+	a.clock.slept += time.Second
+	a.restartAndAdopt()
+	c.expect("after the suspension", renew, "")
+}

@@ -16,9 +16,9 @@ import (
 //	Extensions   the log          with a restart-hold        when that node's lease is Ordinary, or RunningExtensions has seen it end
 //	Disk         a voter's disk   before a longer grant      when no session of that voter lasts longer
 //
-// Two commands lower a record of the log without that proof, and only the disks of the voters that granted the lease then cover it.
-// A node that reports the end of its daemon erases its restart-hold, but it serves nothing any more. And a node that has been removed
-// need not confirm a profile, which is one of the known gaps in ../README.md.
+// Two commands lower a record of the log without that proof. A node that reports the end of its daemon erases its restart-hold, but
+// it serves nothing any more. And a node that has been removed need not confirm a profile: the disks of the voters that granted its
+// lease cover it, and so does [ChangeDelay.Follow].
 //
 // The five parts of this file follow a lease from its request to its end.
 
@@ -105,8 +105,8 @@ func (l LongestLease) limit(r Renewal) RenewRequest {
 // grantable shortens a requested lease to what a reboot would wait for. A longer one has to wait for the disk.
 func (v *Voter) grantable(lease time.Duration) time.Duration { return min(lease, v.maxLease) }
 
-// storeInitialMaxLease lets the disk catch up with a new voter that has taken its limit from the log. The log covers its grants
-// in the meantime, so a slow or full disk delays none.
+// storeInitialMaxLease lets the disk catch up with a new voter that has taken its limit from the log, or with one whose predecessor
+// ended before that write. The log covers its grants in the meantime, so a slow or full disk delays none.
 func (v *Voter) storeInitialMaxLease(disk time.Duration) []VoterAction {
 	if disk >= v.maxLease {
 		return nil

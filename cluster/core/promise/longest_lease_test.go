@@ -93,3 +93,18 @@ func TestVoterTakesItsTimingOnlyFromACurrentView(t *testing.T) {
 		}
 	}
 }
+
+// The searches have no node that is removed before it has confirmed a profile.
+func TestFasterProfileDoesNotShortenTheChangeDelay(t *testing.T) {
+	view := View{Voters: VotersCommitted{Index: 1}, Timing: lan, Longest: LongestLease{Profiles: wan.Lease}}
+	var d ChangeDelay
+	d.Elected(0, 1)
+	d.Follow(0, view)
+	view.Longest.Profiles = lan.Lease
+	d.Follow(1, view)
+
+	end := uptime.Instant(lan.PromiseDuration(wan.Lease))
+	if d.IsOver(end-1, view, 1, 1) || !d.IsOver(end, view, 1, 1) {
+		t.Errorf("the delay does not end at %v", end)
+	}
+}

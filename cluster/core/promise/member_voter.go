@@ -27,6 +27,8 @@ type MemberVoter struct {
 	voter    *Voter         // nil while the process does not know how long to wait
 	seed     uint64         // for the next Voter
 	forgotAt uptime.Instant // when the process lost track of earlier grants; the next Voter waits from then
+	// hasCheckedDisk is set once the Voter has compared its longest lease with that on the disk.
+	hasCheckedDisk bool
 
 	view         View
 	isCurrent    bool // some view has been current; see View.isCurrent
@@ -62,6 +64,7 @@ func (m *MemberVoter) Step(now uptime.Instant, event MemberVoterEvent) []VoterAc
 		m.forgotAt = now
 		m.seed = m.voter.lastSession
 		m.voter = nil
+		m.hasCheckedDisk = false
 	}
 	return nil
 }
@@ -89,6 +92,9 @@ func (m *MemberVoter) follow(now uptime.Instant, view View) (actions []VoterActi
 	// neither, but a view that names this process was committed after it started.
 	if m.voter == nil && m.registration != Unregistered {
 		m.voter = NewVoter(m.name, m.forgotAt, m.seed, view.Timing, view.Longest.Granted())
+	}
+	if m.voter != nil && !m.hasCheckedDisk {
+		m.hasCheckedDisk = true
 		actions = m.voter.storeInitialMaxLease(view.Longest.Disk)
 	}
 	if !m.isCurrent { // The view may have a profile from long ago. Its voters do no harm, because only newer ones count.

@@ -185,11 +185,13 @@ var omissions = []omission{
 
 	// The leader.
 	{"the leader waits between changes of the voters",
-		"view.Voters.Index > d.config || ", "", log + "a_voter_is_replaced", splitBrain},
+		"if view.Voters.Index > d.config {", "if false {", log + "a_voter_is_replaced", splitBrain},
 	{"a change begins only when the previous one is committed",
 		"isCommitted := logConfig == d.config", "isCommitted := true", log + "a_voter_is_replaced", splitBrain},
 	{"the leader waits again when a restart-hold ends",
-		" || longest < d.longest", "", log + "a_restart-hold_ends_between", splitBrain},
+		"if longest < d.longest {", "if false {", log + "a_restart-hold_ends_between", splitBrain},
+	{"a faster profile does not shorten a wait that has begun",
+		" && !now.Before(d.notBefore)", "", "FasterProfileDoesNotShorten", failed},
 	{"the leader's wait covers the provisional lease",
 		"max(l.Granted(), provisional.Lease)", "l.Granted()", log + "the_logs_are_replayed", splitBrain},
 	{"a new leader waits",

@@ -39,6 +39,9 @@ type ChangeDelay struct {
 	since   uptime.Instant // leases that the delay has to outlast were last renewed before this
 	config  uint64         // the index of the newest committed configuration
 	longest time.Duration  // the longest lease that the log permits
+
+	profiles  time.Duration  // see [LongestLease.Profiles]
+	notBefore uptime.Instant // when the delay would have ended under a slower profile that the log has forgotten
 }
 
 // Elected starts the delay, because the previous leader may have just committed a change.
@@ -55,11 +58,21 @@ func (d *ChangeDelay) Suspended(now uptime.Instant) { d.since = now }
 
 // Follow starts the delay again when a configuration has been committed. It does the same when the longest lease has become
 // shorter, because a node ends its extended lease in the log while an ordinary lease is still left of it.
+//
+// A faster profile never shortens a delay that has begun. The log forgets the slower one without the confirmation of a node that
+// has been removed, and that node may have renewed under it until the last change.
 func (d *ChangeDelay) Follow(now uptime.Instant, view View) {
-	longest := view.Longest.inLog()
-	if view.Voters.Index > d.config || longest < d.longest {
+	if view.Voters.Index > d.config {
 		d.since = now
 	}
+	if view.Longest.Profiles < d.profiles {
+		d.notBefore = max(d.notBefore, d.since.Add(view.Timing.PromiseDuration(d.profiles)))
+	}
+	longest := view.Longest.inLog()
+	if longest < d.longest {
+		d.since = now
+	}
+	d.profiles = view.Longest.Profiles
 	d.config = view.Voters.Index
 	d.longest = longest
 }
@@ -69,7 +82,7 @@ func (d *ChangeDelay) Follow(now uptime.Instant, view View) {
 func (d *ChangeDelay) IsOver(now uptime.Instant, view View, term, logConfig uint64) bool {
 	leads := d.term != 0 && d.term == term
 	isCommitted := logConfig == d.config
-	return leads && isCommitted && now.Sub(d.since) >= view.Timing.PromiseDuration(view.Longest.InUse())
+	return leads && isCommitted && now.Sub(d.since) >= view.Timing.PromiseDuration(view.Longest.InUse()) && !now.Before(d.notBefore)
 }
 
 // 2. A voter renews only under the newest configuration in its log, whether or not that is committed.
