@@ -79,6 +79,23 @@ func TestLinkWithoutTrafficIsNotPreferred(t *testing.T) {
 		h.Damped)
 }
 
+// A bridge keeps its carrier while a guest is attached. Without an uplink, the node hands its groups to any other, but it
+// remains a last resort for its guests.
+func TestBridgeWithoutAnUplinkIsALastResort(t *testing.T) {
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "br0")))
+	r, _ := reporterOf(view)
+	r.opts.Links = fakeLinks{health: map[string]bond.Health{"br0": {NoUplink: true, Reason: "eth4 has no carrier"}}}
+	r.report()
+	h := r.opts.Store.Cluster().OwnHealth()
+	clustertest.Diff(t, "ineligible", nil, h.Ineligible)
+	clustertest.Diff(t, "refused",
+		map[string]string{"web": "it is isolated from the other nodes on its interface br0 (eth4 has no carrier)"}, h.Refused)
+
+	r.opts.Links = fakeLinks{}
+	r.report()
+	clustertest.Diff(t, "refused after the repair", nil, r.opts.Store.Cluster().OwnHealth().Refused)
+}
+
 func TestFlappingIsReported(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "eth0")))
 	view.Assignments["web"].Losses = []state.Loss{{Node: "a", Generation: 1, Repeated: true}}

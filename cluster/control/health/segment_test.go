@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"testing"
+
+	"vipd/cluster/internal/clustertest"
 )
 
 func TestIsolatedNodes(t *testing.T) {
@@ -38,5 +40,41 @@ func TestIsolatedNodes(t *testing.T) {
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("%s: %v, want %v", name, got, tt.want)
 		}
+	}
+}
+
+// losingHellosOf returns the report of a host on eth0 that receives only some of the hellos of the given peers.
+func losingHellosOf(peers ...string) Report {
+	return Report{MissingHellos: map[string][]string{"eth0": nil}, LossyHellos: map[string]map[string]bool{"eth0": set(peers...)}}
+}
+
+// A host gives up its groups for a bad cable, so it must blame its own only if the link between two other hosts is clean.
+func TestWhoseCableIsBad(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b", "c")
+	clean := losingHellosOf()
+	for name, tt := range map[string]struct {
+		a, b, c Report
+		isOfA   bool
+	}{
+		"nothing is lost":                 {clean, clean, clean, false},
+		"a loses in both directions":      {losingHellosOf("b", "c"), losingHellosOf("a"), losingHellosOf("a"), true},
+		"a loses what it receives":        {losingHellosOf("b", "c"), clean, clean, true},
+		"a loses what it sends":           {clean, losingHellosOf("a"), losingHellosOf("a"), true},
+		"the cable of b is bad":           {losingHellosOf("b"), losingHellosOf("a", "c"), losingHellosOf("b"), false},
+		"the switch loses frames":         {losingHellosOf("b", "c"), losingHellosOf("a", "c"), losingHellosOf("a", "b"), false},
+		"only c has noticed that so far":  {losingHellosOf("b", "c"), losingHellosOf("a"), losingHellosOf("a", "b"), false},
+		"no third host is on the network": {losingHellosOf("b"), losingHellosOf("a"), Report{}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store := storeOf(view)
+			deliver(t, store, "a", tt.a)
+			deliver(t, store, "b", tt.b)
+			deliver(t, store, "c", tt.c)
+			peers := []string{"b"}
+			if tt.c.MissingHellos != nil {
+				peers = append(peers, "c")
+			}
+			clustertest.Diff(t, "a blames its cable", tt.isOfA, store.Cluster().LosesFramesAlone("eth0", peers))
+		})
 	}
 }
