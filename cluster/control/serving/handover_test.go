@@ -4,8 +4,11 @@ import (
 	"errors"
 	"net/netip"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"vipd/cluster/condition"
+	"vipd/cluster/control/check"
 	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
@@ -180,4 +183,60 @@ func TestScriptFailsWhileItsGroupIsDeleted(t *testing.T) {
 	s.endScript(errors.New("no database"))
 	s.step()
 	clustertest.Diff(t, "conditions", 0, len(s.reconciler.Status().Conditions))
+}
+
+// Clients are without service after a failed check, even one that only lowers the priority, so the move must not wait for a
+// release script that hangs on the same fault.
+func TestReleaseIsCutShortOnlyAfterAFailure(t *testing.T) {
+	for name, tt := range map[string]struct {
+		weight int
+		result check.State
+		want   time.Duration
+	}{
+		"a planned move":         {0, check.OK, time.Minute},
+		"a check fails":          {0, check.Failing, releaseAfterFailure},
+		"a weighted check fails": {-20, check.Failing, releaseAfterFailure},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScene(t)
+				g := clustertest.Uses("web", "10.0.0.1/24", state.CheckUse{Name: "nginx", Weight: tt.weight})
+				g.Release = &state.Hook{Path: "/release"}
+				s.commit(clustertest.Specification([]state.Check{clustertest.CheckNamed("nginx")}, g))
+				s.move("web", "a")
+				s.step()
+				time.Sleep(time.Second)
+				s.reportCheck("a", "nginx", check.Status{State: tt.result, Scope: check.Own})
+				s.challenge()
+				s.step()
+				s.expectScript("release")
+
+				began := time.Now()
+				timeout := time.AfterFunc(time.Minute, func() { s.scriptResult <- nil })
+				defer timeout.Stop()
+				s.reconciler.scripts.workers.Wait()
+				clustertest.Diff(t, "time that the script may take", tt.want, time.Since(began))
+			})
+		})
+	}
+}
+
+// An operator who replaces a script that has failed need not wait for its verdict to end.
+func TestReplacedScriptEndsItsVerdict(t *testing.T) {
+	s := sceneWithHooks(t)
+	s.endScript(errors.New("exit status 1"))
+	s.step()
+	s.move("web", "b")
+	g := *s.raft.View().Groups["web"]
+	g.Release = &state.Hook{Path: "/other-release"}
+	s.specify(g)
+	s.step()
+	clustertest.Diff(t, "stance after a change of the other script", lastChoice, s.stance())
+
+	g.Prepare = &state.Hook{Path: "/repaired"}
+	s.specify(g)
+	s.step()
+	clustertest.Diff(t, "stance after a change of the script", asUsual, s.stance())
+	clustertest.Diff(t, "ineligible", nil, s.reconciler.Status().Ineligible)
+	clustertest.Diff(t, "conditions", nil, s.reconciler.Status().Conditions)
 }
