@@ -147,6 +147,12 @@ func TestSituations(t *testing.T) {
 			codes: []condition.Code{condition.CheckFailing}, critical: []string{"a"},
 		},
 		{
+			name: "the standby has no carrier", self: "a",
+			change: func(f *fixture) { f.report("b").Interfaces["eth0"] = "it has no carrier" },
+			level:  api.Warning, state: api.GroupUnverified, holder: "a",
+			codes: []condition.Code{condition.GroupUnverified, condition.InterfaceDown}, critical: []string{"a"},
+		},
+		{
 			name: "the check fails on both hosts", self: "w",
 			change: func(f *fixture) {
 				f.failCheck("a")

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -226,5 +227,51 @@ func TestOnlyTheLeaderRecordsChangesOfTheVoters(t *testing.T) {
 	events := r.recorded()
 	if !slices.Contains(events, "promoted b") || !slices.Contains(events, "elected b") || len(events) != 3 {
 		t.Errorf("events = %q", events)
+	}
+}
+
+// A machine's clock stands still while it is paused, so any figure would understate the downtime.
+func TestDowntimeOfAPausedMachineIsUnknown(t *testing.T) {
+	const end = uptime.Instant(time.Hour)
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	ended := outage{group: "web", after: period{holder: "b", until: end.Add(-time.Second)}, endedAt: end}
+	for cause, want := range map[state.Cause]time.Duration{state.DaemonStalled: time.Second, state.VMPaused: 0} {
+		takeover := serving.Takeover{At: end}
+		takeover.After.Why.Cause = cause
+		clustertest.Diff(t, string(cause), want, downtime(view, ended, takeover))
+	}
+}
+
+// The history has to explain every move that a fault causes, and must not call a healthy replica a failure.
+func TestWhatCountsAsAFailure(t *testing.T) {
+	role := clustertest.CheckNamed("primary")
+	role.About = state.AboutRole
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"),
+		clustertest.Specification([]state.Check{role}, clustertest.Uses("web", "10.0.0.1/24", state.CheckUse{Name: "primary"})))
+	roleCheck := func(status check.Status) health.Report {
+		return health.Report{Checks: map[string]check.Status{"primary": status}}
+	}
+	for name, tt := range map[string]struct {
+		report health.Report
+		want   []string
+	}{
+		"a replica":                       {roleCheck(check.Status{State: check.Failing}), nil},
+		"a replica that does not respond": {roleCheck(check.Status{State: check.Failing, NoResponse: true}), []string{"check primary"}},
+		"a bad cable":                     {health.Report{BadCables: []string{"eth0"}}, []string{"interface eth0"}},
+		"a dead port": {
+			health.Report{IsolatedOn: map[string]time.Duration{"eth0": time.Second}}, []string{"interface eth0"},
+		},
+		"a refused address": {health.Report{Refused: map[string]string{"web": "no buffer space"}}, []string{"group web"}},
+		"a blackhole": {
+			health.Report{Blackholed: map[string]health.Blackhole{"web": {Why: "no reply"}}}, []string{"group web"},
+		},
+		"a failed service": {
+			health.Report{ServiceFailures: map[string]health.ServiceFailure{"web": {Why: "no response"}}}, []string{"group web"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			failing, _ := failuresOf(view, "b", tt.report, nil)
+			clustertest.Diff(t, "subjects", tt.want, slices.Sorted(maps.Keys(failing)))
+		})
 	}
 }
