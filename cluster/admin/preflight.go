@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/control/check"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
@@ -20,8 +21,8 @@ import (
 	"vipd/cluster/wiring"
 )
 
-// preflightTimeout is how long a node may take to respond. Probing for address conflicts takes half a second.
-const preflightTimeout = 3 * time.Second
+// preflightTimeout is how long a node may take to respond. Trying the checks takes longer than probing for address conflicts.
+const preflightTimeout = check.OnceTimeout + time.Second
 
 // hostFacts holds the results of a preflight request, by node.
 type hostFacts map[string]wiring.PreflightResult
@@ -124,6 +125,8 @@ func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 			r.warnings.add("%s does not respond, so it is unknown whether it can hold the groups", name)
 		}
 	}
+
+	r.warnOfUnfinished(checks, requests)
 
 	fitness := h.fitnessIf(after, func(node string, report *health.Report) {
 		applyAssumptions(after, node, report, assumptions, r.hosts)

@@ -2,10 +2,13 @@ package admin
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
+	"vipd/cluster/condition"
 	"vipd/cluster/control/check"
 	"vipd/cluster/core/state"
+	"vipd/cluster/wiring"
 )
 
 // checksToTry returns the new and changed checks of groups that have a holder now. The checks of a new group are not tried,
@@ -37,6 +40,20 @@ func (r *review) mayTry(after *state.State, c *state.Check, node string, holds m
 		current := r.view.Groups[g.Name]
 		return current != nil && holds[g.Name] != 0 && c.Targets(g) == c.Targets(current) && len(newScripts(current, g)) == 0
 	})
+}
+
+// warnOfUnfinished names the checks that were tried without a result, because their timeout is longer than an operator waits.
+func (r *review) warnOfUnfinished(checks []state.Check, requests map[string]wiring.PreflightRequest) {
+	for _, c := range checks {
+		nodes := slices.DeleteFunc(slices.Sorted(maps.Keys(r.hosts)), func(node string) bool {
+			_, hasResult := r.hosts[node].Checks[c.Name]
+			return hasResult || !slices.ContainsFunc(requests[node].Checks, func(tried state.Check) bool { return tried.Name == c.Name })
+		})
+		if len(nodes) > 0 {
+			r.warnings.add("check %s has not finished on %s within %s, so it is unknown whether it passes; "+
+				"`vipctl checks` shows its results", c.Name, condition.Enumerate(nodes), check.OnceTimeout)
+		}
+	}
 }
 
 // checkService refuses a new service check that fails on the group's holder, because it would move a group that may be working.

@@ -226,20 +226,28 @@ func (m *Monitor) record(ctx context.Context, name string, t *task, o outcome) {
 	}
 }
 
-// onceTimeout limits the checks that Once runs, because an operator is waiting for them.
-const onceTimeout = 2 * time.Second
+// OnceTimeout limits the checks that [Monitor.Once] runs, because an operator is waiting for them. It lets a check with a timeout of
+// two seconds fail.
+const OnceTimeout = 2500 * time.Millisecond
 
 // Once runs checks a single time, whether or not they are in the specification. It returns the status of those that
-// finish within two seconds.
+// finish or time out within OnceTimeout.
 func (m *Monitor) Once(ctx context.Context, checks []state.Check) map[string]Status {
-	ctx, cancel := context.WithTimeout(ctx, onceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, OnceTimeout)
 	defer cancel()
-	statuses := map[string]Status{}
-	for c, o := range loop.Parallel(checks, func(c state.Check) outcome { return m.runFuncOf(c, m.opts.Connect)(ctx) }) {
-		if ctx.Err() == nil {
+	try := func(c state.Check) (status Status) {
+		t := task{job: job{check: c}, run: m.runFuncOf(c, m.opts.Connect), clock: m.opts.Clock, turn: make(chan struct{}, 1)}
+		t.runOnce(ctx, func(o outcome) {
 			result := newDebouncer(c, time.Now())
 			result.add(time.Now(), o)
-			statuses[c.Name] = result.Status
+			status = result.Status
+		})
+		return status
+	}
+	statuses := map[string]Status{}
+	for c, status := range loop.Parallel(checks, try) {
+		if status.State != "" {
+			statuses[c.Name] = status
 		}
 	}
 	return statuses

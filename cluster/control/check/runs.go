@@ -55,7 +55,8 @@ func (t *task) runOnce(ctx context.Context, record func(outcome)) {
 	case o = <-finished:
 	case <-runCtx.Done():
 	}
-	if runCtx.Err() != nil {
+	// A dial has a timer of its own for the same deadline, which may fire before that of the context.
+	if runCtx.Err() != nil || (!o.OK && time.Since(began) >= timeout) {
 		if t.clock.Suspended() != suspended || time.Since(began) > timeout+maxLateness {
 			return // This process has stood still, so the timeout says nothing about the service.
 		}

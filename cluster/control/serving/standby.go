@@ -17,7 +17,7 @@ import (
 )
 
 // holderTimeout is how long the holder may take to run a check for a standby.
-const holderTimeout = 3 * time.Second
+const holderTimeout = check.OnceTimeout + time.Second
 
 // standbyTests has the [loopbackTest] of each group. It is safe for concurrent use.
 type standbyTests struct {

@@ -3,6 +3,7 @@ package world
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -175,5 +176,22 @@ func TestRepairedStandbyEndsALongOutage(t *testing.T) {
 		standby.SetService(true)
 		w.awaitHolder("g1", standby, 4*time.Second)
 		w.stays("g1", standby, 10*time.Second)
+	})
+}
+
+// A firewall that drops the connection fails a check as surely as a closed port does.
+func TestApplyTriesACheckThatHangs(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web()), func(w *World) {
+		a := w.Host("a")
+		request := func(keys string) api.ApplyRequest {
+			checks := `checks: [{name: mute, tcp: "10.0.1.99:80", ` + keys + "}]\n"
+			return Setup{Spec: "groups:\n" + web("checks: [mute]") + checks}.specification()
+		}
+		expectRefusal(a, request("about: role"), "check mute fails (timed out after 1s)")
+		expectRefusal(a, request("about: service, interval: 2s"), "check mute fails on a, which holds g1 (timed out after 2s)")
+		warnings := mustCall(a, request("interval: 1m")).Warnings
+		if !strings.Contains(strings.Join(warnings, "\n"), "check mute has not finished on a and b") {
+			w.Fail("apply does not say that the check is untested: %q", warnings)
+		}
 	})
 }
