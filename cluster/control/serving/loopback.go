@@ -70,6 +70,11 @@ func (t *loopbackTest) isBroken(now time.Time) bool {
 	return t.hasJustBroken(now) || (t.failures > 0 && !t.isBlind && t.holderCredit > 0)
 }
 
+// hasJustWorked reports whether the service counts as working here, and recently enough for a failure to count.
+func (t *loopbackTest) hasJustWorked(now time.Time) bool {
+	return t.failures == 0 && now.Sub(t.passedAt) < t.trust
+}
+
 // hasJustBroken reports whether a service that was seen to work here has stopped working.
 func (t *loopbackTest) hasJustBroken(now time.Time) bool {
 	return t.failures > 0 && now.Sub(t.passedAt) < t.trust

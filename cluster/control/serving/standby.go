@@ -116,7 +116,9 @@ func (r *Reconciler) testLocally(ctx context.Context, cluster health.Cluster, g 
 	results := r.opts.RunChecks(ctx, t.checks)
 	i := slices.IndexFunc(t.checks, func(c state.Check) bool { return results[c.Name].State != check.OK })
 	var passesOnHolder, hasHolderRun bool
-	if holder := cluster.HolderOf(g.Name); i >= 0 && holder != "" && runsOnStandbys(view, g) && !failsOnHolder(cluster, g) {
+	// A failure that counts by itself must not wait for the holder. If that shares the fault, it is about to give the group up.
+	needsHolder := i >= 0 && !before.hasJustWorked(time.Now())
+	if holder := cluster.HolderOf(g.Name); needsHolder && holder != "" && runsOnStandbys(view, g) && !failsOnHolder(cluster, g) {
 		ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 		defer cancel()
 		passes, err := r.opts.RunCheckOn(ctx, holder, t.checks[i])

@@ -195,3 +195,19 @@ func TestApplyTriesACheckThatHangs(t *testing.T) {
 		}
 	})
 }
+
+// The standby compares its failed service with the holder's, which takes long if that hangs or cannot be reached. It must report
+// its own failure first.
+func TestSharedFailureOfAServiceIsReportedInTime(t *testing.T) {
+	setup := withWitness(serviceNetwork, web())
+	setup.Spec = "groups:\n" + web("checks: [site]") + "checks: [{name: site, http: http://10.0.1.1/, fall: 3}]\n"
+	Play(t, setup, func(w *World) {
+		w.judgeOnlySafety()
+		a, b := w.Host("a"), w.Host("b")
+		awaitHealthy(a)
+		w.Sleep(placementTime)
+		w.BlockTCP(a)
+		failService(a, b)
+		w.stays("g1", a, damping/2)
+	})
+}
