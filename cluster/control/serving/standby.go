@@ -149,12 +149,18 @@ func slowestOf(checks []state.Check) (slowest state.Check) {
 	return slowest
 }
 
-// isBroken reports whether a group's service was known not to work here before the group arrived.
-func (s *standbyTests) isBroken(view *state.State, g *state.Group) bool {
+// doubts reports whether the tests give reason not to wait for the service of a group that has just arrived. Either the service
+// was known not to work here, or nothing showed that it runs and the previous holder could have kept the group.
+func (s *standbyTests) doubts(view *state.State, g *state.Group) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.of(view, g)
-	return t != nil && t.isBroken(time.Now()) && t.passingSince.IsZero() && runsOnStandbys(view, g)
+	if t == nil || t.failures == 0 || !t.passingSince.IsZero() || !runsOnStandbys(view, g) {
+		return false
+	}
+	cause := view.Assignments[g.Name].Reason.Cause
+	isPreemption := cause == state.ForPriority || cause == state.ForApart || cause == state.ForBalance
+	return t.isBroken(time.Now()) || (isPreemption && !startsSlowly(view, g))
 }
 
 // addTo adds what the tests say against this node to its status.

@@ -514,3 +514,28 @@ func TestFailoverRightAfterAChangeOfTheVRRPSection(t *testing.T) {
 		w.awaitHolder("g1", b, 2*time.Second)
 	})
 }
+
+// The preferred host can test its service only with the address. No script starts the service, so waiting for it would only
+// lengthen an outage that nothing called for.
+func TestPreemptionEndsAtADeadService(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		w.judgeOnlySafety()
+		a, b := w.Host("a"), w.Host("b")
+		a.BindServiceToVIPs()
+		b.BindServiceToVIPs()
+		a.Stop()
+		w.awaitHolder("g1", b, placementTime)
+		a.SetService(false)
+		a.Start()
+		var held time.Duration
+		const step = 50 * time.Millisecond
+		for range damping / 2 / step {
+			if w.Sleep(step); a.Holds("g1") {
+				held += step
+			}
+		}
+		if held > time.Second {
+			w.Fail("a has held the group for %v without a service", held)
+		}
+	})
+}
