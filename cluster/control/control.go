@@ -164,7 +164,7 @@ func (c *Control) addHealth() {
 		Bonds:          o.Links,
 		Connect:        o.Kernel.Connect,
 		Peers:          checkPeers{c},
-		HolderOf:       func(group string) string { return c.Health.Cluster().HolderOf(group) },
+		HolderOf:       func(group string) string { return c.Health.Cluster().HolderToTest(group) },
 		HoldersChanged: &c.Health.Changed,
 		Metrics:        o.Metrics,
 		OnChange:       outdated,

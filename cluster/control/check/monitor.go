@@ -34,7 +34,8 @@ type Options struct {
 	Bonds   Bonds
 	Connect ConnectFunc
 	Peers   Peers
-	// HolderOf returns the node that serves a group now, or "". It is called only for groups with a service check.
+	// HolderOf returns the node that serves a group now, or "" if there is none that this node could test. It is called only for
+	// groups with a service check.
 	HolderOf func(group string) string
 	// HoldersChanged is notified when a result of HolderOf may have changed.
 	HoldersChanged *loop.Topic

@@ -175,6 +175,16 @@ func (c Cluster) HolderOf(group string) (holder string) {
 	return holder
 }
 
+// HolderToTest is HolderOf, except that it returns no other node while this one is cut off from the group's network. A check that
+// failed meanwhile would count against the holder as soon as the link is back.
+func (c Cluster) HolderToTest(group string) string {
+	holder := c.HolderOf(group)
+	if g := c.State.Groups[group]; holder != c.Self && g != nil && c.Own().IsCutOff(g) {
+		return ""
+	}
+	return holder
+}
+
 // ProbeVerdicts applies [ProbeVerdicts] to the current reports.
 func (c Cluster) ProbeVerdicts() map[string]*ProbeVerdict { return ProbeVerdicts(c.State, c.Current()) }
 

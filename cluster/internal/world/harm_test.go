@@ -539,3 +539,27 @@ func TestPreemptionEndsAtADeadService(t *testing.T) {
 		}
 	})
 }
+
+// A host that was cut off has failed to reach the holder, which says nothing about that holder once the host is back.
+func TestReconnectedHostDoesNotBlameTheHolder(t *testing.T) {
+	const slowCheck = "checks: [{name: slow, http: http://10.0.1.1/, interval: 5s, timeout: 1s}]\n"
+	setup := withWitness(managementNetwork, web())
+	setup.Spec = "groups:\n" + web("checks: [slow]") + slowCheck
+	Play(t, setup, func(w *World) {
+		w.judgeOnlySafety()
+		a, b := w.Host("a"), w.Host("b")
+		awaitHealthy(a)
+		began := time.Now()
+		repair := w.CutCable(a, serviceNetwork)
+		w.awaitHolder("g1", b, portFailoverTime)
+		w.Sleep(7 * time.Second)
+		repair()
+		w.awaitHolder("g1", a, recoveryDelay)
+		w.Sleep(placementTime)
+		for _, e := range eventsAt(a, began) {
+			if text := overview.EventText(e); strings.Contains(text, "check slow fails") {
+				w.Fail("the history says: %s", text)
+			}
+		}
+	})
+}
