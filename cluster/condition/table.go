@@ -385,9 +385,9 @@ var table = []Definition{
 	},
 	{
 		Code: FramesLost, Severity: Warning,
-		Message: "Many frames to or from {node} get lost, although the other hosts exchange theirs",
-		Remedy: "Check the cable and the switch port, and the error counters in `ip -s link`. The node holds groups on that " +
-			"interface only if no other node can.",
+		Message: "Many frames to or from {node} get lost",
+		Remedy: "Check the cable and the switch port, and the error counters in `ip -s link`. The node is the last choice for " +
+			"the groups on that interface, and gives them up if the other hosts lose no frames.",
 	},
 
 	// What a host needs to serve a group.

@@ -281,9 +281,11 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 		case report.IsolatedOn[iface] > 0:
 			add(condition.SegmentIsolated, "on "+iface)
 		case slices.Contains(report.BadCables, iface):
-			add(condition.FramesLost, "on "+iface)
+			add(condition.FramesLost, "on "+iface+", although the other hosts exchange theirs")
 		case report.Degraded[iface].Missing > 0:
 			add(condition.BondDegraded, report.Degraded[iface].Why)
+		case slices.Contains(report.LosesFrames, iface):
+			add(condition.FramesLost, "on "+iface+", where the fault may also be that of another host or of the switch")
 		}
 	}
 	for _, checkName := range slices.Sorted(maps.Keys(report.Checks)) {

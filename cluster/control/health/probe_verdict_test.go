@@ -124,6 +124,20 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
+// A link that has been losing frames is not clean just because the hellos of the last few seconds have arrived.
+func TestVerdictOverALinkThatHasBeenLosingFrames(t *testing.T) {
+	for _, end := range []string{"a", "b"} {
+		view, reports := segmentOf(t, "a", "b")
+		reports["b"] = withFailedProbe(reports["b"], "a", Dropped)
+		report := reports[end]
+		report.LosesFrames = []string{"eth0"}
+		reports[end] = report
+		if v := verdictOf(view, reports, view.Groups["web"], "a"); v.IsBlackholed() {
+			t.Errorf("%s loses frames, but the verdict counts against the holder: %+v", end, v)
+		}
+	}
+}
+
 // A blackholed group moves once. If it is unreachable on the next node too, it stays there.
 func TestBlackholedGroupMovesOnce(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")

@@ -64,7 +64,9 @@ func ReceivesHellos(reports map[string]Report, iface, node, peer string) bool {
 func isLossy(reports map[string]Report, iface, a, b string) bool {
 	aHearsSome, aMissesSome := reports[a].LossyHellos[iface][b]
 	bHearsSome, bMissesSome := reports[b].LossyHellos[iface][a]
-	return aHearsSome || bHearsSome || aMissesSome != bMissesSome
+	// LossyHellos covers a few seconds, in which a bad link can look clean.
+	hasBeenLosing := slices.Contains(reports[a].LosesFrames, iface) || slices.Contains(reports[b].LosesFrames, iface)
+	return aHearsSome || bHearsSome || aMissesSome != bMissesSome || hasBeenLosing
 }
 
 // LosesFramesAlone reports whether this node loses hellos to or from each of its peers on an interface, and one of those peers loses

@@ -31,6 +31,11 @@ func TestStandbyWithABadCableGetsNothing(t *testing.T) {
 		if outages := w.outages("g1", w.began); len(outages) > 0 {
 			w.Fail("the client had the outages %+v", outages)
 		}
+		for _, e := range eventsAt(w.Host("a"), w.began) {
+			if e.Kind == state.EventFailing && e.Node == "a" {
+				w.Fail("the history blames the holder: %s", overview.EventText(e))
+			}
+		}
 	})
 }
 
@@ -537,6 +542,21 @@ func TestPreemptionEndsAtADeadService(t *testing.T) {
 		if held > time.Second {
 			w.Fail("a has held the group for %v without a service", held)
 		}
+	})
+}
+
+// With two hosts on a network, either cable may be at fault. Nothing moves, but the status is not OK.
+func TestStatusWarnsOfALossyLinkBetweenTwoHosts(t *testing.T) {
+	Play(t, withWitness(managementNetwork, web()), func(w *World) {
+		a := w.Host("a")
+		repair := w.DamageCable(w.Host("b"), serviceNetwork, 0.4)
+		w.stays("g1", a, time.Minute)
+		if !warns(a, condition.FramesLost, "on "+serviceNetwork) {
+			w.Fail("the status says: %s", w.statusAt(a).Summary)
+		}
+		repair()
+		w.Sleep(damping)
+		awaitHealthy(a)
 	})
 }
 

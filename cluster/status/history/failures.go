@@ -76,7 +76,7 @@ func (f failures) addHost(view *state.State, node string, report health.Report) 
 // addGroups adds the problems of groups. If a group has several, the most specific is added last, and so prevails.
 func (f failures) addGroups(view *state.State, node string, report health.Report, probes map[string]*health.ProbeVerdict) {
 	for group, verdict := range probes {
-		if verdict.Holder == node && verdict.AllFailed() {
+		if verdict.Holder == node && verdict.AllFailed() && verdict.Result != health.HolderUnreachable {
 			f.add("group "+group, describeProbes(verdict))
 		}
 	}
