@@ -89,8 +89,10 @@ func checkDrill(in status.Input, current api.Status, g api.GroupStatus) error {
 	case current.Conditions.Has(condition.DiskHung, g.Holder), current.Conditions.Has(condition.DiskFailed, g.Holder):
 		return fmt.Errorf("the disk of %s does not work, so that node would not learn of the drill in time", g.Holder)
 	}
-	if outages := describeOutages(status.OutagesWithout(in, g.Holder, status.Crash)); outages != "" {
-		return fmt.Errorf("without %s, %s; `vipctl status` shows what to repair", g.Holder, outages)
+	// A service may just not listen on loopback, and only giving its host the group can show that.
+	isTestable := func(o api.Outage) bool { return strings.HasSuffix(o.Reason, status.FailsOnLoopback) }
+	if outages := slices.DeleteFunc(status.OutagesWithout(in, g.Holder, status.Crash), isTestable); len(outages) > 0 {
+		return fmt.Errorf("without %s, %s; `vipctl status` shows what to repair", g.Holder, describeOutages(outages))
 	}
 	if in.State.Votes(g.Holder) && current.FaultTolerance.SpareVoters < 1 {
 		// The node keeps voting during a drill, so the drill would pass without testing what a crash would need.

@@ -199,6 +199,7 @@ func (c *Control) reportHolding(report *health.Report) {
 		report.AttachFailed[group] = failure
 	}
 	report.ServiceFailures = held.ServiceFailures
+	report.FailsOnLoopback = held.FailsOnLoopback
 	report.Flaps = slices.Concat(held.OnProbation, attach.OnProbation)
 	missing := c.missing.Problems()
 	maps.DeleteFunc(missing, func(group, _ string) bool {

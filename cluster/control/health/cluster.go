@@ -105,13 +105,16 @@ func (c Cluster) Health() placement.Health {
 	return all
 }
 
+// DoesNotFollowLog is why a node is damped that has lost a group without knowing.
+const DoesNotFollowLog = "it does not follow the cluster's log"
+
 // dampLagging makes a node the last choice for a group that it has lost without knowing. Such a node does not follow the log,
 // so it would not learn of another assignment either, nor damp itself for flapping.
 func (c Cluster) dampLagging(all placement.Health) {
 	for group, a := range c.State.Assignments {
 		for _, loss := range a.Losses {
 			if report := c.reports[loss.Node].Report; report != nil && report.KnownLosses != 0 && loss.Generation >= report.KnownLosses {
-				all[loss.Node].Damped[group] = "it does not follow the cluster's log"
+				all[loss.Node].Damped[group] = DoesNotFollowLog
 			}
 		}
 	}

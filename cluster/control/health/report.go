@@ -58,6 +58,8 @@ type Report struct {
 	Refused map[string]string `json:"refused,omitempty"`
 	// Untested lists the groups in Avoided and Refused that failed when the node last held them, and may work there by now.
 	Untested []string `json:"untested,omitempty"`
+	// FailsOnLoopback lists the groups in Untested whose service is failing on the node's loopback address right now.
+	FailsOnLoopback []string `json:"fails_on_loopback,omitempty"`
 	// Flaps lists the groups that the node has lost too often to be preferred for them.
 	Flaps []string `json:"flaps,omitempty"`
 	// Blackholed has the groups that were unreachable while the node held them.

@@ -182,6 +182,7 @@ func (s *standbyTests) addTo(status *Status, cluster health.Cluster) {
 				status.Refused[g.Name] = status.Avoided[g.Name]
 			}
 			if t.failures >= slowestOf(t.checks).Fall {
+				status.FailsOnLoopback = append(status.FailsOnLoopback, g.Name)
 				status.Conditions = append(status.Conditions, condition.OfNode(condition.CheckFailing, cluster.Self, t.why))
 			}
 		case t.isPending() && g.PriorityOn(cluster.Self) > g.PriorityOn(holder):

@@ -34,6 +34,8 @@ type Status struct {
 
 	// ServiceFailures has the groups whose service did not work on this node.
 	ServiceFailures map[string]health.ServiceFailure
+	// FailsOnLoopback lists the groups in Avoided whose service keeps failing on this node's loopback address, sorted.
+	FailsOnLoopback []string
 	// OnProbation lists the groups that this node must not preempt yet, because they have failed here repeatedly.
 	OnProbation []string
 

@@ -360,6 +360,9 @@ func TestHistoryHasNoMovesToAHostWithoutTCP(t *testing.T) {
 				w.Fail("the history has the move %s", overview.EventText(e))
 			}
 		}
+		if !warns(b, condition.SinglePointOfFailure, "it does not follow the cluster's log") {
+			w.Fail("the status counts on a: %s", w.statusAt(b).Summary)
+		}
 	})
 }
 
@@ -517,6 +520,42 @@ func TestFailoverRightAfterAChangeOfTheVRRPSection(t *testing.T) {
 		mustCall(b, withWitness(serviceNetwork, web(fmt.Sprintf(unicast, 52))).specification())
 		a.PowerOff()
 		w.awaitHolder("g1", b, 2*time.Second)
+	})
+}
+
+// A service that keeps failing on the standby's loopback address is not untested, so no group is drained onto it.
+func TestDrainIsRefusedWhileTheStandbysServiceIsDown(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		a, b := w.Host("a"), w.Host("b")
+		drain := api.DrainRequest{Node: "a", On: true}
+		awaitHealthy(a)
+		b.SetService(false)
+		for _, wait := range []time.Duration{checkFailoverTime, damping} {
+			w.stays("g1", a, wait)
+			expectRefusal(a, drain, "g1 would be down, because the service of b fails its check on the loopback address")
+			if !warns(a, condition.SinglePointOfFailure, "the service of b") {
+				w.Fail("status does not say that g1 depends on a")
+			}
+		}
+		b.SetService(true)
+		w.stays("g1", a, recoveryDelay)
+		mustCall(a, drain)
+	})
+}
+
+// A standby whose service merely ignores the loopback address looks broken. A drill shows that it is not.
+func TestDrillClearsAStandbyThatFailsOnLoopback(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web("checks: [site]")), func(w *World) {
+		w.judgeOnlySafety()
+		a := w.Host("a")
+		w.Host("b").BindServiceToVIPs()
+		w.stays("g1", a, damping+placementTime)
+		if result, err := drillAt(a); err != nil || !result.Passed {
+			w.Fail("the drill ends with %+v, %v", result, err)
+		}
+		w.awaitHolder("g1", a, recoveryDelay)
+		w.Sleep(recoveryDelay)
+		mustCall(a, api.DrainRequest{Node: "a", On: true, DryRun: true})
 	})
 }
 

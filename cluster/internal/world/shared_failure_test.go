@@ -196,6 +196,15 @@ func TestApplyTriesACheckThatHangs(t *testing.T) {
 	})
 }
 
+// Status names what is wrong with the standby, whether a quorum or VRRP would make it the holder.
+func TestPairNamesTheFaultOfItsStandby(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Spec: specOf(web("checks: [http]", fallsBack))}, func(w *World) {
+		failService(w.hosts...)
+		w.stays("g1", w.Host("a"), 2*checkFailoverTime)
+		expectRefusal(w.Host("a"), api.DrainRequest{Node: "a", On: true, DryRun: true}, "check http is failing on b")
+	})
+}
+
 // The standby compares its failed service with the holder's, which takes long if that hangs or cannot be reached. It must report
 // its own failure first.
 func TestSharedFailureOfAServiceIsReportedInTime(t *testing.T) {
