@@ -86,6 +86,11 @@ func (u *Undo) execute(ctx context.Context, changes []Change) error {
 // Apply makes a bond match its configuration, which must be valid. It repeats observing, planning and executing until
 // the plan is empty, and returns the changes that it made and an Undo for them. On error, it rolls all changes back.
 func Apply(ctx context.Context, cfg Config) ([]Change, Undo, error) {
+	return applyWith(ctx, cfg, inheritance{})
+}
+
+// applyWith is Apply for a bond that is about to get an inheritance back.
+func applyWith(ctx context.Context, cfg Config, former inheritance) ([]Change, Undo, error) {
 	before, err := readStatus(cfg.Name)
 	if err != nil {
 		return nil, Undo{}, err
@@ -95,7 +100,7 @@ func Apply(ctx context.Context, cfg Config) ([]Change, Undo, error) {
 	undo := Undo{bond: cfg.Name, active: before.Active, options: actual.Options}
 	for round := 1; err == nil; round++ {
 		var changes []Change
-		changes, _, err = Next(cfg)
+		changes, _, err = nextWith(cfg, former)
 		switch {
 		case err != nil:
 		case len(changes) == 0:
@@ -113,10 +118,15 @@ func Apply(ctx context.Context, cfg Config) ([]Change, Undo, error) {
 // Next observes a bond and returns the changes that it needs. If vipd only monitors the bond, skipped says why. If the
 // state of the host conflicts with the configuration, the error lists the conflicts.
 func Next(cfg Config) (changes []Change, skipped string, err error) {
+	return nextWith(cfg, inheritance{})
+}
+
+func nextWith(cfg Config, former inheritance) (changes []Change, skipped string, err error) {
 	actual, err := observe(cfg.Name, cfg.MemberNames()...)
 	if err != nil {
 		return nil, "", err
 	}
+	actual.former = former
 	return next(cfg, actual)
 }
 

@@ -1,9 +1,10 @@
 package bond
 
-// The addresses and routes that a bond has taken over from its members are in no node file. At the next boot the bond exists before
+// The addresses, routes and MTU that a bond has taken over from its members are in no node file. At the next boot the bond exists before
 // the program that configured them runs, so the Store has to bring them back.
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"net/netip"
@@ -16,10 +17,26 @@ import (
 // inheritedFile is the name of the Store's file with an inheritance for each bond, by name.
 const inheritedFile = "bond-addresses.json"
 
-// inheritance lists the lasting addresses and routes that a bond has taken over.
+// inheritance lists the lasting settings that a bond has taken over.
 type inheritance struct {
-	Addresses []netip.Prefix   `json:"addresses,omitempty"`
-	Routes    []inheritedRoute `json:"routes,omitempty"`
+	Addresses    []netip.Prefix   `json:"addresses,omitempty"`
+	PointToPoint []pointToPoint   `json:"point_to_point,omitempty"`
+	Routes       []inheritedRoute `json:"routes,omitempty"`
+	MTU          int              `json:"mtu,omitempty"` // 0 stands for the default
+	// FirstMember supplies the bond's MAC address at a boot without that card.
+	FirstMember card `json:"first_member,omitzero"`
+}
+
+// pointToPoint is an address with a peer. Hosting providers use those for a gateway outside the host's subnet.
+type pointToPoint struct {
+	Local netip.Prefix `json:"local"`
+	Peer  netip.Prefix `json:"peer"`
+}
+
+// card is an interface and its permanent MAC address.
+type card struct {
+	Name string `json:"name"`
+	MAC  string `json:"mac"`
 }
 
 type inheritedRoute struct {
@@ -32,16 +49,23 @@ type inheritedRoute struct {
 	OnLink bool         `json:"on_link,omitempty"`
 }
 
-// inheritanceOf returns the addresses and routes of some links that no DHCP server, router or daemon has handed out.
-func inheritanceOf(links ...Link) (all inheritance) {
+// inheritanceOf returns the settings of some links that no DHCP server, router or daemon has handed out. If the configuration makes
+// a leased address permanent, the routes of that lease last too.
+func inheritanceOf(cfg Config, links ...Link) (all inheritance) {
 	for _, l := range links {
+		keepsLease := false
 		for _, a := range l.Addresses {
-			if !hasLifetime(a) && !a.IP.IsLinkLocalUnicast() && a.Peer == nil {
+			keepsLease = keepsLease || slices.Contains(cfg.Addresses, prefixOf(a.IPNet))
+			switch {
+			case hasLifetime(a) || a.IP.IsLinkLocalUnicast():
+			case a.Peer != nil:
+				all.PointToPoint = append(all.PointToPoint, pointToPoint{prefixOf(a.IPNet), prefixOf(a.Peer)})
+			default:
 				all.Addresses = append(all.Addresses, prefixOf(a.IPNet))
 			}
 		}
 		for _, r := range l.Routes {
-			if r.Protocol == unix.RTPROT_STATIC || r.Protocol == unix.RTPROT_BOOT {
+			if r.Protocol == unix.RTPROT_STATIC || r.Protocol == unix.RTPROT_BOOT || (r.Protocol == unix.RTPROT_DHCP && keepsLease) {
 				all.Routes = append(all.Routes, inheritedRoute{
 					To: prefixOf(r.Dst), Via: addrOf(r.Gw), Source: addrOf(r.Src),
 					Table: r.Table, Metric: r.Priority, MTU: r.MTU, OnLink: r.Flags&unix.RTNH_F_ONLINK != 0,
@@ -54,9 +78,10 @@ func inheritanceOf(links ...Link) (all inheritance) {
 
 // stillOn returns the part of an inheritance that a bond still has. An IPv6 route is shared if another program has added it to a
 // member again.
-func (i inheritance) stillOn(bond Link) inheritance {
-	has := inheritanceOf(bond)
+func (i inheritance) stillOn(bond Link, cfg Config) inheritance {
+	has := inheritanceOf(cfg, bond)
 	i.Addresses = slices.DeleteFunc(slices.Clone(i.Addresses), func(a netip.Prefix) bool { return !slices.Contains(has.Addresses, a) })
+	i.PointToPoint = slices.DeleteFunc(slices.Clone(i.PointToPoint), func(a pointToPoint) bool { return !slices.Contains(has.PointToPoint, a) })
 	i.Routes = slices.DeleteFunc(slices.Clone(i.Routes), func(r inheritedRoute) bool {
 		isShared := slices.ContainsFunc(bond.SharedRoutes, func(shared netlink.Route) bool { return prefixOf(shared.Dst) == r.To })
 		return !isShared && !slices.Contains(has.Routes, r)
@@ -64,11 +89,16 @@ func (i inheritance) stillOn(bond Link) inheritance {
 	return i
 }
 
-// with returns the union of two inheritances, without what a bond's configuration lists or replaces.
+// with returns the addresses and routes of two inheritances, without what a bond's configuration lists or replaces.
 func (i inheritance) with(more inheritance, cfg Config) (all inheritance) {
 	for _, a := range slices.Concat(i.Addresses, more.Addresses) {
 		if !slices.Contains(cfg.Addresses, a) && !slices.Contains(all.Addresses, a) {
 			all.Addresses = append(all.Addresses, a)
+		}
+	}
+	for _, a := range slices.Concat(i.PointToPoint, more.PointToPoint) {
+		if !slices.Contains(all.PointToPoint, a) {
+			all.PointToPoint = append(all.PointToPoint, a)
 		}
 	}
 	for _, r := range slices.Concat(i.Routes, more.Routes) {
@@ -84,10 +114,42 @@ func (i inheritance) with(more inheritance, cfg Config) (all inheritance) {
 	return all
 }
 
-// restore adds the addresses and routes to a bond. It goes on after an error, because the host needs whatever still fits.
-func (i inheritance) restore(bond string) (err error) {
+// next returns what a bond has inherited, given its state and the interfaces that have just joined it, as they were before.
+func (i inheritance) next(cfg Config, actual Actual, joined []Link) inheritance {
+	after := i.stillOn(actual.Link, cfg).with(inheritanceOf(cfg, joined...), cfg)
+	if !actual.Link.Ours || len(cfg.Members) == 0 {
+		return after
+	}
+	if cfg.MTU == nil && actual.Link.MTU != defaultMTU {
+		after.MTU = actual.Link.MTU
+	}
+	if first, exists := actual.Links[cfg.Members[0].Name]; exists {
+		after.FirstMember = card{first.Name, cmp.Or(first.PermMAC, first.MAC)}
+	} else if i.FirstMember.Name == cfg.Members[0].Name {
+		after.FirstMember = i.FirstMember
+	}
+	return after
+}
+
+// addresses returns the inherited addresses in the kernel's form.
+func (i inheritance) addresses() (all []netlink.Addr) {
 	for _, a := range i.Addresses {
-		err = errors.Join(err, addAddress(bond, netlink.Addr{IPNet: ipNet(a)}).apply())
+		all = append(all, netlink.Addr{IPNet: ipNet(a)})
+	}
+	for _, a := range i.PointToPoint {
+		all = append(all, netlink.Addr{IPNet: ipNet(a.Local), Peer: ipNet(a.Peer)})
+	}
+	return all
+}
+
+// restore gives a new bond the MTU, addresses and routes. It goes on after an error, because the host needs whatever still fits.
+func (i inheritance) restore(cfg Config) (err error) {
+	bond := cfg.Name
+	if i.MTU != 0 && cfg.MTU == nil {
+		err = setMTU(bond, defaultMTU, i.MTU).apply()
+	}
+	for _, a := range i.addresses() {
+		err = errors.Join(err, addAddress(bond, a).apply())
 	}
 	for _, r := range i.Routes {
 		route := netlink.Route{
@@ -125,12 +187,12 @@ func (s Store) setInherited(configs []Config, candidates []Link) error {
 	before, loadErr := s.inherited()
 	after := map[string]inheritance{}
 	for _, c := range configs {
-		actual, err := observe(c.Name)
+		actual, err := observe(c.Name, c.MemberNames()...)
 		if err != nil {
 			return err
 		}
 		joined := slices.DeleteFunc(slices.Clone(candidates), func(l Link) bool { return !slices.Contains(actual.Members, l.Name) })
-		if kept := before[c.Name].stillOn(actual.Link).with(inheritanceOf(joined...), c); len(kept.Addresses)+len(kept.Routes) > 0 {
+		if kept := before[c.Name].next(c, actual, joined); !sameJSON(kept, inheritance{}) {
 			after[c.Name] = kept
 		}
 	}

@@ -143,3 +143,68 @@ func TestKernelKeepsTheDriversFailOverMAC(t *testing.T) {
 		t.Errorf("the changes are %q, want none", changes)
 	}
 }
+
+// The host is as reachable after a boot as it was when the bond had been built, although the node file says nothing about these settings.
+func TestKernelBootGivesTheSameBond(t *testing.T) {
+	for name, tt := range map[string]struct {
+		keys     string
+		commands []string
+		want     string
+	}{
+		"MTU": {"", []string{"link set eth0 mtu 9000", "address add 10.0.0.9/24 dev eth0"}, "mtu 9000"},
+		"MTU of the member in use": {
+			"", []string{"link set eth1 up mtu 1450", "address add 10.0.0.9/24 dev eth1"}, "mtu 1450",
+		},
+		"point-to-point address": {
+			"", []string{"address add 10.0.0.9 peer 10.0.0.1 dev eth0", "route add default via 10.0.0.1"}, "10.0.0.9 peer 10.0.0.1/32",
+		},
+		"gateway from DHCP": {"addresses: [10.0.0.9/24]", configurations["systemd-networkd with DHCP"], "default via 10.0.0.1"},
+		"ARP validation":    {"arp_interval: 100, arp_ip_targets: [10.0.0.1]", configurations["ifupdown"], "arp_validate all"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store := Store{Dir: t.TempDir()}
+			configs := []Config{parse(t, "{name: bond0, members: [eth0, eth1], "+tt.keys+"}")}
+			h, monitor := boot(t, store)
+			check := func(when string) {
+				t.Helper()
+				if got := h.ip("-d address show dev bond0", "route show dev bond0"); !strings.Contains(got, tt.want) {
+					t.Fatalf("%s, there is no %q in\n%s", when, tt.want, got)
+				}
+			}
+			h.up("eth0")
+			h.ip(tt.commands...)
+			h.must("build", func() error { return monitor.Build(t.Context(), configs) })
+			check("at first")
+			for _, when := range []string{"after a boot", "after another boot"} {
+				h.must("restart", func() error { return monitor.Build(t.Context(), configs) })
+				h, monitor = boot(t, store)
+				h.must("restore", func() error { return monitor.Restore(t.Context()) })
+				check(when)
+			}
+		})
+	}
+}
+
+// A card may have failed, or its driver may load after the bond has been created.
+func TestKernelBootWithoutTheFirstMemberKeepsTheMAC(t *testing.T) {
+	store := Store{Dir: t.TempDir()}
+	build := func(members string, commands ...string) (bond, eth1 string) {
+		h, monitor := boot(t, store)
+		h.ip(commands...)
+		h.must("build", func() error {
+			return monitor.Build(t.Context(), []Config{parse(t, "{name: bond0, members: "+members+"}")})
+		})
+		actual := h.observe("bond0")
+		return actual.Link.MAC, actual.Links["eth1"].PermMAC
+	}
+	want, _ := build("[eth0, eth1]")
+	for range 2 {
+		if got, _ := build("[eth0, eth1]", "link delete eth0"); got != want {
+			t.Errorf("without eth0, the bond has %s, want %s", got, want)
+		}
+	}
+	// A card that is no longer a member needs its address for itself.
+	if got, want := build("[eth7, eth1]"); got != want {
+		t.Errorf("with other members, the bond has %s, want %s", got, want)
+	}
+}

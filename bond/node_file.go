@@ -179,9 +179,15 @@ func (m *Monitor) keep(configs []Config) error {
 func (m *Monitor) apply(ctx context.Context, c Config, progress func(string)) (PlannedBond, Undo, error) {
 	_, skipped, _ := Next(c) // Apply returns the same error
 	before, _ := m.reader.status(c.Name)
-	changes, undo, err := Apply(ctx, c)
-	if err == nil && len(changes) > 0 && !before.Exists {
-		m.restoreInherited(c.Name)
+	var former inheritance
+	if !before.Exists {
+		inherited, err := m.store.inherited()
+		m.warnUnrestored(c.Name, err)
+		former = inherited[c.Name]
+	}
+	changes, undo, err := applyWith(ctx, c, former)
+	if err == nil && len(changes) > 0 {
+		m.warnUnrestored(c.Name, former.restore(c))
 	}
 	step := PlannedBond{Bond: c.Name, Changes: texts(changes), Skipped: skipped}
 	for _, text := range step.Changes {
@@ -204,11 +210,10 @@ func aboutToJoin(configs []Config) (links []Link) {
 	return links
 }
 
-// restoreInherited gives a new bond what it had inherited before the host was booted.
-func (m *Monitor) restoreInherited(bond string) {
-	inherited, err := m.store.inherited()
-	if err := errors.Join(err, inherited[bond].restore(bond)); err != nil {
-		m.log.Warn("cannot restore all addresses and routes that a bond took over from its members", "bond", bond, "error", err)
+// warnUnrestored logs why a new bond lacks some of what it had inherited before the host was booted.
+func (m *Monitor) warnUnrestored(bond string, err error) {
+	if err != nil {
+		m.log.Warn("cannot restore everything that a bond took over from its members", "bond", bond, "error", err)
 	}
 }
 

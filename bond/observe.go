@@ -151,6 +151,8 @@ type Actual struct {
 	Uppers  []Link   // VLANs and similar links on top of the bond
 	// Links contains the members and the other requested links, if they exist.
 	Links map[string]Link
+
+	former inheritance // what the bond had before the host was booted, if it is about to be created
 }
 
 // routeText describes a route without its link, in the format of "ip route".

@@ -123,16 +123,18 @@ func (p *planner) takeDown() {
 	p.takenDown = true
 }
 
-// planMTU sets the configured MTU. If there is none, a new bond inherits the MTU of its first member.
+// defaultMTU is the MTU that the kernel gives a new bond.
+const defaultMTU = 1500
+
+// planMTU sets the configured MTU. If there is none, a new bond inherits the MTU of its first member that is in use, or else
+// of its first member.
 func (p *planner) planMTU() {
 	current := p.actual.Link.MTU
 	want := current
 	if !p.actual.Link.exists() {
-		current = 1500 // the kernel's default for a new bond
-		for _, name := range slices.Backward(p.cfg.MemberNames()) {
-			if link, ok := p.actual.Links[name]; ok {
-				want = link.MTU
-			}
+		current = defaultMTU
+		if unused, inUse := p.newMembers(false); len(unused)+len(inUse) > 0 {
+			want = slices.Concat(inUse, unused)[0].MTU
 		}
 	}
 	if p.cfg.MTU != nil {
@@ -143,13 +145,16 @@ func (p *planner) planMTU() {
 	}
 }
 
-// firstMAC returns the address of a new bond: the permanent one of its first member, which is the same at every boot.
+// firstMAC returns the address of a new bond: the permanent one of its first member, which is the same at every boot, even if
+// that card has failed or appears late.
 func (p *planner) firstMAC() net.HardwareAddr {
 	for _, name := range p.cfg.MemberNames() {
-		if link, exists := p.actual.Links[name]; exists {
-			if mac, _ := net.ParseMAC(cmp.Or(link.PermMAC, link.MAC)); len(mac) == ethernetMACLength {
-				return mac
-			}
+		link, exists := p.actual.Links[name]
+		if first := p.actual.former.FirstMember; !exists && first.Name == name {
+			link.PermMAC = first.MAC
+		}
+		if mac, _ := net.ParseMAC(cmp.Or(link.PermMAC, link.MAC)); len(mac) == ethernetMACLength {
+			return mac
 		}
 	}
 	return nil
@@ -199,10 +204,11 @@ func (p *planner) canAskTargets() bool {
 	for _, prefix := range p.cfg.Addresses {
 		subnets = append(subnets, ipNet(prefix))
 	}
-	for _, l := range slices.Concat([]Link{p.actual.Link}, p.actual.Uppers, slices.Collect(maps.Values(p.actual.Links))) {
+	former := Link{Addresses: p.actual.former.addresses()}
+	for _, l := range slices.Concat([]Link{p.actual.Link, former}, p.actual.Uppers, slices.Collect(maps.Values(p.actual.Links))) {
 		for _, a := range l.Addresses {
 			if !hasLifetime(a) {
-				subnets = append(subnets, a.IPNet)
+				subnets = append(subnets, cmp.Or(a.Peer, a.IPNet))
 			}
 		}
 	}

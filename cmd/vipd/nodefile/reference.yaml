@@ -155,7 +155,7 @@ log:
 #  gateway: 192.168.1.1
 #  # The IPv6 default gateway on the bond. Default: none
 #  gateway6: 2001:db8::1
-#  # The MTU, 68 to 65535. Default: unchanged; a new bond gets the MTU of its first member
+#  # The MTU, 68 to 65535. Default: unchanged; a new bond gets the MTU of the member in use, or else of its first
 #  mtu: 1500
 #  # How often the driver checks each member's carrier. Default: 100ms, unless arp_interval is set
 #  miimon: 100ms
