@@ -3,6 +3,7 @@ package vrrp
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -74,6 +75,24 @@ func TestMismatchedSettings(t *testing.T) {
 		status, err := s.Nodes[0].Status(ctx)
 		if err == nil && harness.HasCondition(status, condition.VRRPMismatch, "") {
 			err = fmt.Errorf("%q", status.Conditions)
+		}
+		return err
+	})
+}
+
+// With old_unicast_checksum, keepalived and vipd drop each other's adverts, and no key of the specification can correct that.
+func TestPeerWithAnUnsupportedChecksum(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 1)
+	node, peer := s.Nodes[0].Host.IPv4.Addr(), s.peer.host.IPv4.Addr()
+	s.apply(group(state.VRRP{Version: 3, UnicastPeers: []netip.Addr{peer}}, "10.9.0.50/24"))
+	s.awaitState("MASTER")
+	s.peer.start(instance(fmt.Sprintf("  version 3\n  priority 200\n  old_unicast_checksum\n  unicast_peer {\n    %v\n  }\n", node),
+		"10.9.0.50/24"))
+	s.Await("the status names keepalived", func(ctx context.Context) error {
+		status, err := s.Nodes[0].Status(ctx)
+		if text := status.Conditions.String(); err == nil && !strings.Contains(text, peer.String()+" sends adverts with a bad checksum") {
+			err = fmt.Errorf("the conditions are %q", text)
 		}
 		return err
 	})

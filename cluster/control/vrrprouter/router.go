@@ -199,6 +199,10 @@ func describeMismatch(vrid uint8, p vrrp.Packet, bad vrrp.BadAdvert) string {
 	}
 	const priorityOffset = 2 // RFC 9568 section 5.1
 	resigning := len(p.Payload) > priorityOffset && p.Payload[priorityOffset] == vrrp.PriorityStop
+	if bad.Reason == vrrp.BadChecksum && !resigning {
+		return fmt.Sprintf("%v sends adverts with a bad checksum for virtual router %d, so both may have the addresses: "+
+			"remove `old_unicast_checksum` there, and make sure that no NAT changes the adverts' addresses", p.Src, vrid)
+	}
 	key := keyOfReason[bad.Reason]
 	if key == "" || resigning {
 		return ""
