@@ -208,3 +208,22 @@ func TestKernelBootWithoutTheFirstMemberKeepsTheMAC(t *testing.T) {
 		t.Errorf("with other members, the bond has %s, want %s", got, want)
 	}
 }
+
+// A bond that was deleted from the node file keeps working, so nothing else shows that the host will boot without it.
+func TestKernelReportsABondThatWillNotReturn(t *testing.T) {
+	h, monitor := boot(t, Store{Dir: t.TempDir()})
+	h.must("build", func() error {
+		return monitor.Build(t.Context(), []Config{parse(t, "{name: bond0, members: [eth0, eth1]}")})
+	})
+	var planned, applied []PlannedBond
+	h.must("apply", func() (err error) {
+		planned = PlanAll(nil)
+		applied, err = monitor.Apply(t.Context(), nil, func(string) {}, func() error { return nil })
+		return err
+	})
+	for command, report := range map[string]any{"plan": planned, "apply": applied, "bond": monitor.Links()} {
+		if got := fmt.Sprint(report); !strings.Contains(got, "next boot") {
+			t.Errorf("%s reports %s, want a warning about the next boot", command, got)
+		}
+	}
+}

@@ -215,6 +215,9 @@ func (m *Monitor) Links() []MonitoredLink {
 		if link.Problem == "" {
 			link.Problem = missingMembers(m.configs[name], link.Status)
 		}
+		if link.Problem == "" && link.Ours && len(m.configs[name].Members) == 0 {
+			link.Problem = lostAtBoot
+		}
 		for _, e := range m.events {
 			if e.Link == name {
 				link.Events = append(link.Events, e)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -50,6 +51,7 @@ func (m *Monitor) Build(ctx context.Context, configs []Config) error {
 	m.warnUnsaved(m.store.setInherited(configs, joining))
 	if worked {
 		m.warnUnsaved(m.store.setWorking(configs))
+		m.warnUnlisted(configs)
 	}
 	return m.Refresh()
 }
@@ -118,6 +120,31 @@ func PlanAll(configs []Config) []PlannedBond {
 		}
 		steps = append(steps, step)
 	}
+	return append(steps, HostLinks.unlisted(configs)...)
+}
+
+// lostAtBoot describes a bond that vipd has created, and that the node file no longer lists with its members.
+const lostAtBoot = "vipd created this bond, but will not create it at the next boot; " +
+	"add it to the node file again, or make sure that another program configures the network"
+
+// unlisted returns a step for each bond that vipd has created and no configuration builds. Such a bond keeps working until the next
+// boot, so nothing else would tell the operator.
+func (r LinkReader) unlisted(configs []Config) (steps []PlannedBond) {
+	all, _ := r.All() // Refresh reports the same error.
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if all[name].Ours && !slices.ContainsFunc(configs, func(c Config) bool { return c.Name == name && len(c.Members) > 0 }) {
+			steps = append(steps, PlannedBond{Bond: name, Changes: []string{}, Skipped: name + ": " + lostAtBoot})
+		}
+	}
+	return steps
+}
+
+// warnUnlisted logs the result of unlisted, and returns it.
+func (m *Monitor) warnUnlisted(configs []Config) []PlannedBond {
+	steps := m.reader.unlisted(configs)
+	for _, step := range steps {
+		m.log.Warn("a bond is missing from the node file", "bond", step.Bond, "error", lostAtBoot)
+	}
 	return steps
 }
 
@@ -159,7 +186,7 @@ func (m *Monitor) Apply(
 	}
 	m.set(configs)
 	m.warnUnsaved(m.store.setInherited(configs, joining))
-	return steps, errors.Join(m.keep(configs), m.Refresh())
+	return append(steps, m.warnUnlisted(configs)...), errors.Join(m.keep(configs), m.Refresh())
 }
 
 // keep records that a configuration works. It fails only if the next start would undo that configuration.
