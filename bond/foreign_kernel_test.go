@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/vishvananda/netlink"
@@ -145,4 +146,40 @@ func TestKernelMissingMember(t *testing.T) {
 	}
 	h.must("unplug", func() error { return onLink("eth1", netlink.LinkDel) })
 	h.mustApply(cfg)
+}
+
+// vipd starts before the network managers at boot. It leaves their bond to them, unless they no longer create it.
+func TestKernelBootLeavesABondToItsProgram(t *testing.T) {
+	create := []string{"link add bond0 type bond mode active-backup miimon 100", "link set eth0 master bond0", "link set bond0 up"}
+	for keys, miimon := range map[string]string{"manage: false": "100", "manage: true": "50"} {
+		t.Run(keys, func(t *testing.T) {
+			store := Store{Dir: t.TempDir()}
+			configs := []Config{parse(t, "{name: bond0, members: [eth0], miimon: 50, "+keys+"}")}
+			h, monitor := boot(t, store)
+			build := func() error { return monitor.Build(t.Context(), configs) }
+			h.ip(create...)
+			h.must("build", build)
+
+			h, monitor = boot(t, store)
+			h.must("restore", func() error { return monitor.Restore(t.Context()) })
+			built := make(chan error, 1)
+			go func() { built <- h.in(build) }()
+			time.Sleep(time.Second) // The program is slower than the daemon.
+			h.ip(create...)
+			if err := <-built; err != nil {
+				t.Fatal(err)
+			}
+			if got := h.observe("bond0"); got.Link.Ours || got.Options["miimon"] != miimon {
+				t.Errorf("ours %v, miimon %s; want the program's bond with miimon %s", got.Link.Ours, got.Options["miimon"], miimon)
+			}
+
+			h, monitor = boot(t, store)
+			h.must("build without the program", build)
+			h, monitor = boot(t, store)
+			h.must("restore", func() error { return monitor.Restore(t.Context()) })
+			if !h.observe("bond0").Link.Ours {
+				t.Error("the bond is missing after its program has stopped creating it")
+			}
+		})
+	}
 }

@@ -25,6 +25,8 @@ type inheritance struct {
 	MTU          int              `json:"mtu,omitempty"` // 0 stands for the default
 	// FirstMember supplies the bond's MAC address at a boot without that card.
 	FirstMember card `json:"first_member,omitzero"`
+	// Foreign says that another program had created the bond, and will probably do so again at the next boot.
+	Foreign bool `json:"foreign,omitempty"`
 }
 
 // pointToPoint is an address with a peer. Hosting providers use those for a gateway outside the host's subnet.
@@ -117,7 +119,11 @@ func (i inheritance) with(more inheritance, cfg Config) (all inheritance) {
 // next returns what a bond has inherited, given its state and the interfaces that have just joined it, as they were before.
 func (i inheritance) next(cfg Config, actual Actual, joined []Link) inheritance {
 	after := i.stillOn(actual.Link, cfg).with(inheritanceOf(cfg, joined...), cfg)
-	if !actual.Link.Ours || len(cfg.Members) == 0 {
+	if len(cfg.Members) == 0 {
+		return after
+	}
+	if !actual.Link.Ours {
+		after.Foreign = actual.Link.exists() || i.Foreign
 		return after
 	}
 	if cfg.MTU == nil && actual.Link.MTU != defaultMTU {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // UseStore makes the Monitor remember which configurations worked and which were rolled back. Call it before Build,
@@ -35,6 +36,7 @@ func (m *Monitor) Build(ctx context.Context, configs []Config) error {
 		configs = stored.Working
 		worked = false
 	}
+	m.awaitForeign(ctx, configs)
 	joining := aboutToJoin(configs)
 	for _, c := range configs {
 		_, _, err := m.apply(ctx, c, func(string) {})
@@ -56,16 +58,38 @@ func (m *Monitor) Build(ctx context.Context, configs []Config) error {
 	return m.Refresh()
 }
 
+// foreignTimeout is how long Build waits for other programs to create their bonds. Network managers report that they have started
+// before they have done that.
+const foreignTimeout = 20 * time.Second
+
+// awaitForeign waits for the bonds that other programs created last time. If one does not appear, its program has probably been told to
+// leave it to vipd, and the host needs it all the same.
+func (m *Monitor) awaitForeign(ctx context.Context, configs []Config) {
+	ctx, cancel := context.WithTimeout(ctx, foreignTimeout)
+	defer cancel()
+	inherited, _ := m.store.inherited() // apply reports the same error.
+	for _, c := range configs {
+		for inherited[c.Name].Foreign && len(c.Members) > 0 && ctx.Err() == nil {
+			// The program has set the options by the time it adds a member.
+			if status, err := m.reader.status(c.Name); err != nil || len(status.Members) > 0 {
+				break
+			}
+			time.Sleep(10 * awaitInterval)
+		}
+	}
+}
+
 // Restore creates the missing bonds of the last working configuration. It needs no node file. Existing bonds are left
-// alone, so Restore is harmless while a daemon is running.
+// alone, so Restore is harmless while a daemon is running. So are the bonds of other programs, which start later at boot.
 func (m *Monitor) Restore(ctx context.Context) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()
 	stored, err := m.store.load()
 	errs := []error{err}
+	inherited, _ := m.store.inherited() // apply reports the same error.
 	for _, c := range stored.Working {
 		status, err := m.reader.status(c.Name)
-		if err == nil && !status.Exists {
+		if err == nil && !status.Exists && !inherited[c.Name].Foreign {
 			_, _, err = m.apply(ctx, c, func(string) {})
 		}
 		errs = append(errs, err)
