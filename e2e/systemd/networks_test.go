@@ -28,7 +28,8 @@ func runInMachine(t *testing.T, pattern string) {
 	vm.Run(t, vm.Options{
 		Package: "vipd/e2e/systemd", Pattern: pattern, Root: debianNetworks, MemoryMiB: 2048,
 		Files: []string{debianNetworks + ".packages", deb, "../../docs/bonds.md", tutorialFiles + "web1.conf", tutorialFiles + "web2.conf"},
-		Env:   []string{"VIPD_BIN=" + filepath.Dir(deb)},
+		// The machine has every prerequisite, so a test that misses one must fail rather than skip.
+		Env: []string{"VIPD_BIN=" + filepath.Dir(deb), "CI=true"},
 	})
 }
 

@@ -109,7 +109,10 @@ func switchRoot(again string) error {
 		func() error { return unix.Chroot(".") },
 		mountAll,
 		func() error { return mount(disk, again, "ext4", unix.MS_RDONLY, "") },
-		func() error { return mount("tmp", "/tmp", "tmpfs", 0, "size=90%") }, // An overlay cannot be the upper layer of another.
+		// An overlay cannot be the upper layer of another, so /tmp is replaced. It keeps the files that the host has put there.
+		func() error { return mount("tmp", "/run/tmp", "tmpfs", 0, "size=90%") },
+		func() error { return os.CopyFS("/run/tmp", os.DirFS("/tmp")) },
+		func() error { return unix.Mount("/run/tmp", "/tmp", "", unix.MS_MOVE, "") },
 		func() error { return mount("devpts", "/dev/pts", "devpts", 0, "") },
 	}
 	for _, step := range steps {
