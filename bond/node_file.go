@@ -70,8 +70,8 @@ func (m *Monitor) awaitForeign(ctx context.Context, configs []Config) {
 	inherited, _ := m.store.inherited() // apply reports the same error.
 	for _, c := range configs {
 		for inherited[c.Name].Foreign && len(c.Members) > 0 && ctx.Err() == nil {
-			// The program has set the options by the time it adds a member.
-			if status, err := m.reader.status(c.Name); err != nil || len(status.Members) > 0 {
+			// With `manage: true`, vipd would otherwise add the members that the program is still activating.
+			if status, err := m.reader.status(c.Name); err != nil || (status.Exists && (!c.Manage || len(aboutToJoin([]Config{c})) == 0)) {
 				break
 			}
 			time.Sleep(10 * awaitInterval)
