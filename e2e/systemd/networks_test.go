@@ -125,6 +125,7 @@ func TestHostsClassicSetup(t *testing.T) {
 		holder.run("systemctl start nginx")
 	})
 	step("reboot", move, holder.reboot)
+	holder.run("vipctl bond | grep '2 of 2' && ! journalctl -b -u NetworkManager | grep 'was detached'")
 }
 
 // reapplyConnections checks that groups with IPv6 addresses stay, although NetworkManager turns IPv6 off for a moment.
