@@ -244,6 +244,10 @@ const noProber = "no other node is available to probe it"
 func (c *cluster) judgeReachability(g *group) {
 	verdict := c.Probes[g.spec.Name]
 	for _, address := range g.spec.Addresses {
+		if problem := c.report(g.holder).Interfaces[address.Interface]; problem != "" {
+			g.add(condition.GroupUnreachable, g.holder+" has it, but "+problem, time.Time{})
+			return
+		}
 		if c.report(g.holder).IsolatedOn[address.Interface] > 0 {
 			g.add(condition.GroupUnreachable, g.holder+" is cut off from the network on "+address.Interface, time.Time{})
 			return

@@ -124,8 +124,11 @@ func (c Cluster) dampLagging(all placement.Health) {
 func (c Cluster) OwnHealth() placement.NodeHealth { return c.Own().Health(c.State) }
 
 // HealthFor returns a node's fitness for some of the groups.
+// A node is only as fit for a group as for the rest of its `together` set.
 func (c Cluster) HealthFor(node string, groups map[string]*state.Group) placement.NodeHealth {
-	return c.Report(node).HealthFor(c.State, groups)
+	h := c.Report(node).HealthFor(c.State, placement.WithSets(c.State, groups))
+	h.ShareWithinSets(c.State)
+	return h
 }
 
 // CheckStates implements [check.Peers.States]. Without a lease, this node cannot know which peers are running.

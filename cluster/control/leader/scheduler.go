@@ -158,9 +158,10 @@ func (s *Scheduler) deferOrphans(
 	view *state.State, fitness placement.Health, plan *placement.Plan, now uptime.Instant,
 ) (deferred []string, graceLeft time.Duration) {
 	orphanedAt := map[string]uptime.Instant{}
+	yields := placement.YieldsOf(view, fitness)
 	for name, a := range view.Assignments {
 		hasLostHolder := a.Holder == "" && a.Last != ""
-		if view.Paused == nil && (hasLostHolder || fitness[a.Holder].Yields(name)) {
+		if view.Paused == nil && (hasLostHolder || yields(a.Holder, name)) {
 			orphanedAt[name] = cmp.Or(s.orphanedAt[name], now)
 		}
 	}
@@ -171,7 +172,7 @@ func (s *Scheduler) deferOrphans(
 		plan.Moves[i].Groups = slices.DeleteFunc(move.Groups, func(e state.Expected) bool {
 			since, orphaned := orphanedAt[e.Group]
 			left := orphanGrace - now.Sub(since)
-			if !orphaned || left <= 0 || !isWorthWaiting(view.Assignments[e.Group], move.To, fitness, nodesStarting) {
+			if !orphaned || left <= 0 || !isWorthWaiting(view.Assignments[e.Group], move.To, yields, nodesStarting) {
 				return false
 			}
 			deferred = append(deferred, e.Group)
@@ -185,10 +186,10 @@ func (s *Scheduler) deferOrphans(
 
 // isWorthWaiting reports whether an orphaned group may get a better holder, or the same one, without the leader. planned
 // is the node that the leader would choose now.
-func isWorthWaiting(a *state.Assignment, planned string, fitness placement.Health, nodesStarting bool) bool {
+func isWorthWaiting(a *state.Assignment, planned string, yields func(node, group string) bool, nodesStarting bool) bool {
 	if a.Holder == "" {
 		return nodesStarting || len(a.Next) > 0
 	}
 	// The holder yields the group, and only a successor that is fit claims it by itself.
-	return slices.Contains(a.Next, planned) && !fitness[planned].Yields(a.Group)
+	return slices.Contains(a.Next, planned) && !yields(planned, a.Group)
 }

@@ -86,7 +86,7 @@ func (p *Holders) evaluateSet(n *state.Node, h NodeHealth, set []*state.Group, g
 		}
 		c := p.applyApart(evaluate(n, h, member), member)
 		if c.Why != "" && c.Why != worst.Why {
-			c.Why = fmt.Sprintf("%s (for %s in the same `together` set)", c.Why, member.Name)
+			c.Why = forSetMember(c.Why, member.Name)
 		}
 		worst = worse(worst, c)
 	}

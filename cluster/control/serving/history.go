@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
+	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/uptime"
 	"vipd/vip"
@@ -31,31 +32,40 @@ func (r *Reconciler) recordTakeovers(cluster health.Cluster, o observation, p pl
 		downtimeSince: r.opts.MaxDowntime,
 		quorumLoss:    r.opts.LastLoss(),
 		heldElsewhere: o.heldElsewhere,
-		whyYielded:    func(group string) state.Reason { return whyYielded(cluster, group) },
+		whyYielded:    yieldReasons(cluster, o.groups),
 	})
 	if len(confirmed) > 0 {
 		r.opts.RecordTakeovers(confirmed)
 	}
 }
 
-// whyYielded returns why the assigned holder of a group reports that it is ineligible, or a zero Reason.
-func whyYielded(cluster health.Cluster, group string) state.Reason {
-	view := cluster.State
-	holder := view.Assignments[group].Holder
-	fitness := cluster.HealthFor(holder, map[string]*state.Group{group: view.Groups[group]})
-	why := cmp.Or(fitness.Ineligible[group], fitness.Refused[group])
-	switch {
-	case why == "":
-		return state.Reason{}
-	case fitness.OtherRole[group]:
-		return state.Reason{Cause: state.LacksRole, Node: holder, Detail: why}
+// yieldReasons returns a function that says why the assigned holder of a group reports that it is ineligible, or returns a zero
+// Reason. It rates each holder once, because all groups of a large set arrive in the same step.
+func yieldReasons(cluster health.Cluster, groups map[string]*state.Group) func(group string) state.Reason {
+	byHolder := map[string]placement.NodeHealth{}
+	return func(group string) state.Reason {
+		holder := cluster.State.Assignments[group].Holder
+		fitness, isRated := byHolder[holder]
+		if !isRated {
+			fitness = cluster.HealthFor(holder, groups)
+			byHolder[holder] = fitness
+		}
+		why := cmp.Or(fitness.Ineligible[group], fitness.Refused[group])
+		switch {
+		case why == "":
+			return state.Reason{}
+		case fitness.OtherRole[group]:
+			return state.Reason{Cause: state.LacksRole, Node: holder, Detail: why}
+		}
+		return state.Reason{Cause: state.NodeUnhealthy, Node: holder, Detail: why}
 	}
-	return state.Reason{Cause: state.NodeUnhealthy, Node: holder, Detail: why}
 }
 
 // noteReleases records the groups that worked on this node until this step. served has those that stay.
 func (r *Reconciler) noteReleases(o observation, served []state.Holding) {
-	if o.leaseAcquiredAt.After(o.now) && o.fallback == nil {
+	loss := r.opts.LastLoss()
+	wasStalled := loss.Until == 0 && loss.Why.Cause == state.DaemonStalled
+	if wasStalled || (o.leaseAcquiredAt.After(o.now) && o.fallback == nil) {
 		return // The fence closed some time ago.
 	}
 	released := maps.Clone(r.Active().Groups)
