@@ -116,6 +116,9 @@ func (o *Outages) sample(in status.Input, loss explain.QuorumLoss, lapse explain
 				t.interrupt(now.Add(-ago-1), "") // That node has served too, in the fallback, and its clients have now come back.
 			}
 		}
+		if t.current.Works && t.current.Holder == o.opts.Node && service.IsAlsoHere {
+			service = t.current // The first report of a daemon that was stalled still lists what it had before.
+		}
 		if service.IsUntested && t.current.Works && t.current.Holder == service.Holder {
 			service.Works = true // A check that starts over says nothing about the service.
 		}

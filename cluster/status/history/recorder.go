@@ -197,7 +197,7 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 	if isTakeover && !t.At.After(ended.endedAt) {
 		delete(r.takeovers, ended.group)
 		active.Generation = t.Generation
-		if !ended.heldHere {
+		if !ended.heldHere && !t.Continues {
 			ended.endedAt = t.At // The snapshot came a moment later.
 		}
 	} else {

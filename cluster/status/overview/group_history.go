@@ -89,6 +89,16 @@ func asTheyHappened(recorded []*state.Event) (events []*state.Event) {
 		}
 		events = append(events, e)
 	}
+	// The log's moves happened in its order, even if their holder had begun to serve earlier, in the fallback.
+	assigned := slices.DeleteFunc(slices.Clone(events), func(e *state.Event) bool { return e.Generation == 0 || e.Node == "" })
+	slices.SortStableFunc(assigned, func(a, b *state.Event) int {
+		return cmp.Or(cmp.Compare(a.Generation, b.Generation), times[a].Compare(times[b]))
+	})
+	for i := 1; i < len(assigned); i++ {
+		if earlier := times[assigned[i-1]]; !times[assigned[i]].After(earlier) {
+			times[assigned[i]] = earlier.Add(1)
+		}
+	}
 	slices.SortStableFunc(events, func(a, b *state.Event) int { return times[a].Compare(times[b]) })
 	return events
 }
