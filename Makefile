@@ -80,7 +80,7 @@ in-virtual-time:
 # These packages are pure functions and searches, or run on one thread in virtual time. The race detector makes them
 # ten times slower, so only test-long uses it on them.
 WORLD := cluster/internal/world
-PURE := cluster/core/promise cluster/control/placement cluster/core/state cluster/spec
+PURE := cluster/core/promise cluster/core/link cluster/control/placement cluster/core/state cluster/spec
 IMPORTER := cmd/vipctl/importer
 PACKAGES = $(shell PATH="$(PATH)" go list ./...)
 UNIT = $(filter-out vipd/e2e vipd/e2e/%,$(PACKAGES))

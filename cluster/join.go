@@ -107,7 +107,7 @@ func (n *Node) checkReachable(peers []storage.Peer) error {
 	if listensItself {
 		return nil
 	}
-	if problems := platform.CheckPorts(o.Network, o.Listen, o.GossipPort, o.ClusterPort); len(problems) > 0 {
+	if problems := platform.CheckPorts(o.Network, o.Addresses(), o.GossipPort, o.ClusterPort); len(problems) > 0 {
 		return problems[0]
 	}
 	return nil

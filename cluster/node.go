@@ -65,7 +65,7 @@ func New(o Options) *Node {
 		o.Bonds = func() ([]bond.Config, error) { return nil, nil }
 	}
 	n := &Node{options: o, err: make(chan error, 1), joinAttempt: rand.Text()}
-	n.address = &addressFollower{Log: o.Logger, Network: o.Network, IsVirtual: n.isVirtual, MoveTo: n.moveTo}
+	n.address = &addressFollower{Log: o.Logger, Network: o.Network, Others: o.AlsoListen, IsVirtual: n.isVirtual, MoveTo: n.moveTo}
 	n.Handlers = api.Handlers{}
 	n.admin = admin.New(admin.Options{
 		Name: o.Name, Version: o.Version, Daemon: n, Log: o.Logger, Links: o.Links, Counters: o.Counters,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,6 +29,7 @@ const addressRemedy = "the node resumes when the address is back; " +
 type addressFollower struct {
 	Log       *slog.Logger
 	Network   platform.Network
+	Others    []netip.Addr          // further configured addresses; the node waits only while it has none at all
 	IsVirtual func(netip.Addr) bool // whether an address belongs to a group, as far as is known
 	MoveTo    func(netip.Addr)      // called when the node has to move to another address
 
@@ -62,9 +64,11 @@ func (f *addressFollower) Waiting() *api.Waiting {
 // poll checks the host's addresses, and returns the one to move to, if any.
 func (f *addressFollower) poll() (moveTo netip.Addr, err error) {
 	has := false
-	if f.current.at.IsValid() {
-		if has, err = f.Network.HasAddress(f.current.at); err != nil {
-			return moveTo, err
+	for _, ip := range append([]netip.Addr{f.current.at}, f.Others...) {
+		if !has && ip.IsValid() {
+			if has, err = f.Network.HasAddress(ip); err != nil {
+				return moveTo, err
+			}
 		}
 	}
 	var byRoute netip.Addr
@@ -81,7 +85,9 @@ func (f *addressFollower) poll() (moveTo netip.Addr, err error) {
 // Run watches the address until ctx ends.
 func (f *addressFollower) Run(ctx context.Context) {
 	searches := func() bool { return !f.current.missingSince.IsZero() && !f.current.configured }
-	isRelevant := func(ip netip.Addr, added bool) bool { return ip == f.current.at || (added && searches()) }
+	isRelevant := func(ip netip.Addr, added bool) bool {
+		return ip == f.current.at || slices.Contains(f.Others, ip) || (added && searches())
+	}
 	for {
 		err := f.Network.WatchAddresses(ctx, isRelevant, func() time.Duration {
 			f.check()

@@ -10,15 +10,17 @@ import (
 
 const (
 	// formatVersion is the format of new directories. Every change of what is stored raises it.
-	formatVersion = 3
-	versionPrefix = "vipd data directory "
+	formatVersion = 4
+	// upgradedVersion is the first format that Upgrade has written.
+	upgradedVersion = 3
+	versionPrefix   = "vipd data directory "
 )
 
 // Format returns the number in the file "version". It is for the caller to [Dir.Upgrade] a directory that needs it. Format
 // first completes an Upgrade that has failed after taking effect.
 func (d *Dir) Format() (int, error) {
 	version, err := d.readFormat()
-	if err == nil && version == formatVersion {
+	if err == nil && version >= upgradedVersion {
 		err = d.finishUpgrade()
 	}
 	return version, err

@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"log/slog"
+	"net/netip"
 )
 
 // Identity identifies this node and the cluster that it joined.
@@ -30,6 +31,8 @@ type Identity struct {
 	Listen string `json:"listen,omitempty"`
 	// Peers are the nodes to look for at the next start.
 	Peers []Peer `json:"peers,omitempty"`
+	// Links has all addresses at which this node reaches a peer that has several, by the peer's Gossip address.
+	Links map[netip.AddrPort][]netip.AddrPort `json:"links,omitempty"`
 }
 
 // Peer is where another node was last seen.

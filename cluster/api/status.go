@@ -45,6 +45,8 @@ type Status struct {
 	Nodes    []NodeStatus   `json:"nodes"`
 	Groups   []GroupStatus  `json:"groups"`
 	Fence    *FenceCounters `json:"fence,omitempty"` // of the local node
+	// Links has the links of the local node to each member, unless both have one address and that is their only link.
+	Links []LinkStatus `json:"links,omitempty"`
 }
 
 // Level is the overall health of a cluster. The levels are those of monitoring plugins.
@@ -114,6 +116,34 @@ type NodeStatus struct {
 	Stopping          bool              `json:"stopping,omitempty"` // it is alive, but has handed its groups over in order to stop
 	Labels            map[string]string `json:"labels,omitempty"`   // from the node file
 	Groups            []string          `json:"groups"`             // whose Holder is this node
+}
+
+// LinkStatus describes one way in which the local node reaches another.
+type LinkStatus struct {
+	Peer      string `json:"peer"`
+	Interface string `json:"interface,omitempty"` // of the local node
+	// Local and Remote are the two ends: IP addresses, or MAC addresses if Frames is set.
+	Local  string `json:"local"`
+	Remote string `json:"remote"`
+	// Frames is set if the link uses Ethernet frames on a network of virtual IPs. It then carries leases and reports, but not Raft.
+	Frames bool `json:"frames,omitempty"`
+	Up     bool `json:"up"`
+}
+
+// Carries says what the link is good for.
+func (l LinkStatus) Carries() string {
+	if l.Frames {
+		return "leases"
+	}
+	return "leases, Raft"
+}
+
+// State is "up" or "down".
+func (l LinkStatus) State() string {
+	if l.Up {
+		return "up"
+	}
+	return "down"
 }
 
 // NodeState is the liveness of a member.

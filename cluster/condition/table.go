@@ -51,6 +51,7 @@ const (
 	WitnessKeysInvalid Code = "witness_keys_invalid"
 	UpgradePending     Code = "upgrade_pending"
 
+	LinkDown        Code = "link_down"
 	UDPBlocked      Code = "udp_blocked"
 	TCPBlocked      Code = "tcp_blocked"
 	WitnessSlow     Code = "witness_slow"
@@ -277,7 +278,7 @@ var table = []Definition{
 		Message: "The cluster has only two voters, so it needs both for a quorum",
 		Remedy: "Add a witness: run `vipctl witness`, then run the command that it prints on a third machine, " +
 			"such as a NAS or a small virtual server. If you have only two machines, connect them with a cable of their own, " +
-			"put `listen` on it, and give all groups `on_quorum_loss: vrrp`.",
+			"add it to `listen`, and give all groups `on_quorum_loss: vrrp`.",
 	},
 	{
 		Code: NoWitness, Severity: Info,
@@ -361,6 +362,12 @@ var table = []Definition{
 	},
 
 	// The network between the nodes.
+	{
+		Code: LinkDown, Severity: Warning,
+		Message: "A link of {node} is down",
+		Remedy: "The nodes still reach each other through another link. Check the cables, the switch and the firewalls of this one; " +
+			"`vipctl doctor` on both hosts looks for the cause. If the link is gone for good, take it out of `listen` on both.",
+	},
 	{
 		Code: UDPBlocked, Severity: Warning,
 		Message: "{node} is not receiving UDP packets",

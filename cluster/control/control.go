@@ -181,6 +181,8 @@ func (c *Control) addHealth() {
 		Health:    c.Health,
 		Kernel:    o.Kernel,
 		Links:     o.Links,
+		Listen:    c.core.Listen,
+		UseFrames: c.core.Network.UseFrames,
 		OnChange:  outdated,
 	})
 	c.vipProbe = probe.NewVIP(probe.VIPOptions{
@@ -200,7 +202,7 @@ func (c *Control) addHealth() {
 		Links:    o.Links,
 		Serves:   c.core.Fence.Serves,
 		Compose:  c.composeReport,
-		Triggers: []*loop.Topic{&c.Outdated, c.core.Lease.Changes(), c.core.DiskChanged},
+		Triggers: []*loop.Topic{&c.Outdated, c.core.Lease.Changes(), c.core.DiskChanged, c.core.LinksChanged},
 	})
 }
 

@@ -1,11 +1,13 @@
 package control
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
 	"vipd/cluster/condition"
 	"vipd/cluster/control/health"
+	"vipd/cluster/core/link"
 )
 
 // quorumLossReportedFor is how long a node reports a loss of quorum after it has ended.
@@ -58,8 +60,16 @@ func (c *Control) addProbes(report *health.Report) {
 	report.Returned = slices.DeleteFunc(c.returned(), func(member string) bool { return slices.Contains(report.TCPUnreachable, member) })
 	report.RoutedThrough = c.paths.ThroughGroups()
 	report.FailedProbes = c.vipProbe.Failures()
+	links := c.core.Network.Links()
+	report.DeadLinks = slices.DeleteFunc(slices.Clone(links), func(l link.Status) bool { return !l.IsDead })
+	if len(c.core.Listen) > 1 {
+		report.LinkedFrom = slices.DeleteFunc(slices.Clone(c.core.Listen), func(ip netip.Addr) bool {
+			return !slices.ContainsFunc(links, func(l link.Status) bool { return l.Local == ip.String() })
+		})
+	}
 
 	segments := c.segmentProbe.Status()
+	report.Frames = segments.Frames
 	report.MissingHellos = segments.MissingHellos
 	report.LateHellos = segments.LateHellos
 	report.LossyHellos = segments.LossyHellos

@@ -126,7 +126,7 @@ func (c *Core) Start(onMessages func([]wire.Message)) error {
 func (c *Core) Run(ctx context.Context) error {
 	return loop.RunAll(ctx,
 		// The network and membership.
-		c.mux.Run, c.serveCalls, c.Peers.Run, c.Progress.Run, c.Rotator.Run,
+		c.mux.Run, c.serveCalls, c.Peers.Run, c.Peers.ProbeLinks, c.Progress.Run, c.Rotator.Run,
 		c.Membership.VerifyAtStartup, c.maintainMembership, c.watchSuccessors,
 		// The log.
 		c.leadership.Run, c.configuration.Run, c.watchDisk, c.rememberSpec, c.verifier.Run, c.signIfUnsigned,

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"vipd/cluster/core/link"
 	"vipd/cluster/core/wire"
 )
 
@@ -71,3 +72,9 @@ func (n network) SendReportTo(nodes []string, report wire.Report) {
 }
 
 func (n network) Silence(silenced bool) { n.core.silenced.Store(silenced) }
+
+func (n network) UseFrames(interfaces []string, neighbors []link.Neighbor) error {
+	return n.core.Gossip.UseFrames(interfaces, neighbors)
+}
+
+func (n network) Links() []link.Status { return n.core.Gossip.Links.Status() }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/netip"
 	"time"
 
 	"vipd/cluster/core/consensus"
@@ -24,17 +23,20 @@ func (c *Core) openGossip() error {
 		return err
 	}
 	c.Gossip, err = mesh.NewGossip(mesh.GossipOptions{
-		Node:      c.Self.Node,
-		Listen:    c.options.Listen,
-		Port:      c.options.GossipPort,
-		ReachedAt: c.options.ReachedAt(),
-		Key:       key,
-		OtherKeys: also,
-		Cluster:   c.Identity.ClusterID,
+		Node:         c.Self.Node,
+		Listen:       c.options.Addresses(),
+		Port:         c.options.GossipPort,
+		PortDistance: c.options.ClusterPort - c.options.GossipPort,
+		Saved:        c.Identity.Links,
+		ReachedAt:    c.options.ReachedAt(),
+		Key:          key,
+		OtherKeys:    also,
+		Cluster:      c.Identity.ClusterID,
 		Meta: mesh.MemberMeta{
 			Address: c.Self.Address, DataDirID: c.Self.DataDirID, Version: c.options.Version, Known: c.hadState,
 		},
 		Logger:  c.Log,
+		Clock:   c.Clock,
 		Network: c.options.Network,
 	})
 	if err != nil {
@@ -51,7 +53,7 @@ func (c *Core) openKeyring() (err error) {
 		Identity:      c.Identity,
 		Dir:           c.options.Dir,
 		Log:           c.Log,
-		Dial:          c.options.Dial,
+		Dial:          c.Gossip.Links.Dial,
 		SetGossipKeys: c.Gossip.SetKeys,
 	})
 	return err
@@ -61,10 +63,9 @@ func (c *Core) openKeyring() (err error) {
 func (c *Core) openPort() error {
 	c.Calls = trust.NewCallClient(c.Keyring.Credentials, "")
 	c.HostCalls = trust.NewHostCallClient(c.Keyring.Credentials, "")
-	at := netip.AddrPortFrom(c.options.Listen, uint16(c.options.ClusterPort))
-	listener, err := c.options.Network.Listen(at)
+	listener, err := platform.ListenOnAll(c.options.Network, c.options.Addresses(), platform.ClusterPortKey, c.options.ClusterPort)
 	if err != nil {
-		return &platform.PortError{Key: platform.ClusterPortKey, Protocol: "TCP", At: at, Err: err}
+		return err
 	}
 	c.opened = append(c.opened, func() error {
 		c.Calls.Close()

@@ -56,12 +56,13 @@ func Open(o Options, id storage.Identity, profile *state.Profile, metrics promet
 // openParts creates the components that build on Raft and the network, in the order of their dependencies.
 func (c *Core) openParts() error {
 	c.Peers = mesh.NewPeers(mesh.PeersOptions{
-		Self:   c.options.Node(c.Self.DataDirID),
-		Log:    c.Log,
-		Gossip: c.Gossip,
-		Raft:   c.Raft,
-		Listen: c.options.Listen,
-		Dir:    c.options.Dir,
+		Self:       c.options.Node(c.Self.DataDirID),
+		Log:        c.Log,
+		Gossip:     c.Gossip,
+		Raft:       c.Raft,
+		Listen:     c.options.Listen,
+		Dir:        c.options.Dir,
+		SavedLinks: c.Identity.Links,
 	}, c.Identity.Peers)
 	c.Raft.DisableCampaign(c.initProfile == nil && len(c.Peers.List()) > 0) // see VerifyAtStartup
 	c.openLog()
@@ -191,7 +192,7 @@ func (c *Core) openMembership() {
 	c.Joiner = membership.NewJoiner(membership.JoinerOptions{
 		Request: membership.AdmissionRequest{
 			Node: self, By: c.Identity.RequestedBy, MaxCommandVersion: state.CommandVersion,
-			Replaces: c.Identity.Replaces, Incarnation: c.Self.Incarnation,
+			Replaces: c.Identity.Replaces, Incarnation: c.Self.Incarnation, HasAdopted: c.RestartHold.Adopted != nil,
 		},
 		Log:      c.Log,
 		Raft:     c.Raft,

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"vipd/cluster/core/lease"
+	"vipd/cluster/core/mesh"
 	"vipd/cluster/core/state"
 	"vipd/cluster/platform"
 	"vipd/cluster/script"
@@ -22,6 +23,8 @@ type Options struct {
 
 	// Listen is the address on which this node listens for its peers. The zero Addr means that of the default route.
 	Listen netip.Addr
+	// AlsoListen has further addresses, each of which adds a link. The cluster knows the node only by Listen.
+	AlsoListen []netip.Addr
 	// Advertised is the address at which peers reach GossipPort, if that differs from Listen. The advertised cluster port
 	// has the same offset from it as ClusterPort has from GossipPort.
 	Advertised  netip.AddrPort
@@ -68,8 +71,11 @@ func (o Options) Node(dataDirID string) state.Node {
 	}
 }
 
-// Dial connects to a peer from this node's own address. The kernel might otherwise choose a virtual IP, which can
-// move.
+// Addresses returns all addresses on which this node listens.
+func (o Options) Addresses() []netip.Addr { return append([]netip.Addr{o.Listen}, o.AlsoListen...) }
+
+// Dial connects to host:port from one of this node's own addresses. It is for a node that is no member yet; a member uses its links.
 func (o Options) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return o.Network.Dial(ctx, o.Listen, address)
+	to, _ := netip.ParseAddrPort(address) // The network reports an invalid address.
+	return o.Network.Dial(ctx, mesh.SourceFor(o.Network, o.Addresses(), to.Addr()), address)
 }

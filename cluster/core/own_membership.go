@@ -2,6 +2,8 @@ package core
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 	"time"
 
 	"vipd/cluster/core/membership"
@@ -82,13 +84,23 @@ func (c *Core) RemovedByOthers(ctx context.Context) bool {
 func (c *Core) TokenPeers() []storage.Peer {
 	view := c.View()
 	peers := []storage.Peer{{Gossip: c.Self.Gossip, Address: c.Self.Address}}
+	for _, ip := range c.options.AlsoListen { // The new node may not be on the network of the first address.
+		at := func(port int) string { return netip.AddrPortFrom(ip, uint16(port)).String() }
+		position := len(peers)
+		if byRoute, _ := c.options.Network.DefaultAddress(c.isVirtual); byRoute == ip { // Most nodes can reach that one.
+			position = 0
+		}
+		peers = slices.Insert(peers, position, storage.Peer{Gossip: at(c.options.GossipPort), Address: at(c.options.ClusterPort)})
+	}
 	for _, peer := range c.Peers.List() {
-		if len(peers) < trust.MaxTokenPeers && !view.Nodes[peer.Name].IsWitness() {
+		if !view.Nodes[peer.Name].IsWitness() {
 			peers = append(peers, storage.Peer{Gossip: peer.Gossip, Address: peer.Address})
 		}
 	}
-	return peers
+	return peers[:min(len(peers), trust.MaxTokenPeers)]
 }
+
+func (c *Core) isVirtual(ip netip.Addr) bool { return c.View().GroupOf(ip) != nil }
 
 // joinRetry is the interval of maintainMembership while this node has no lease.
 const joinRetry = 500 * time.Millisecond

@@ -8,6 +8,7 @@ import (
 
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
+	"vipd/cluster/core/link"
 	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/wire"
@@ -26,6 +27,8 @@ import (
 type Services struct {
 	Self      state.Identity
 	ClusterID string
+	// Listen has the addresses on which this node listens.
+	Listen []netip.Addr
 	// Inherited are the addresses that the previous process guarded, sorted.
 	Inherited []netip.Addr
 	// Adopted reports whether this process has taken over addresses under a restart-hold.
@@ -52,6 +55,7 @@ type Services struct {
 	Refreshed       *loop.Topic // see [lease.Server.Refreshed]
 	ProgressChanged *loop.Topic // see [progress.Tracker]
 	DiskChanged     *loop.Topic // the disk has failed
+	LinksChanged    *loop.Topic // see [mesh.Links]
 }
 
 // Raft reads this node's part in Raft, and moves leadership; see [consensus.Node].
@@ -154,7 +158,7 @@ type Disk interface {
 	Status() DiskStatus
 }
 
-// Network sends datagrams, or drops them.
+// Network sends datagrams or drops them, and knows the links that they take.
 type Network interface {
 	// SendReport sends a health report to all other members.
 	SendReport(wire.Report)
@@ -163,6 +167,10 @@ type Network interface {
 	// Silence drops this node's outgoing renewals and reports, or stops doing so. To its peers, a silent node looks like one
 	// that has failed, except that it still votes and grants leases.
 	Silence(bool)
+	// UseFrames adds frame links to the IP links; see [mesh.Gossip.UseFrames].
+	UseFrames(interfaces []string, neighbors []link.Neighbor) error
+	// Links describes the links to the other members; see [mesh.Links.Status].
+	Links() []link.Status
 }
 
 // Progress says how far the members have come; see [progress.Tracker].
@@ -175,6 +183,7 @@ func (c *Core) Services() Services {
 	return Services{
 		Self:            c.Self,
 		ClusterID:       c.Identity.ClusterID,
+		Listen:          c.options.Addresses(),
 		Inherited:       c.host.GuardFile.Get().Addresses,
 		Adopted:         c.RestartHold.Adopted != nil,
 		Raft:            c.Raft,
@@ -197,6 +206,7 @@ func (c *Core) Services() Services {
 		Refreshed:       c.server.Refreshed(),
 		ProgressChanged: &c.Progress.Changed,
 		DiskChanged:     &c.disk.changed,
+		LinksChanged:    &c.Gossip.Links.Changed,
 	}
 }
 

@@ -32,19 +32,33 @@ type Network interface {
 	Dial(ctx context.Context, from netip.Addr, to string) (net.Conn, error)
 	// ListenPackets binds a UDP socket to an address that the host need not have yet.
 	ListenPackets(at netip.AddrPort) (Packets, error)
+	// ListenFrames opens a socket for unicast Ethernet frames between members on an interface. It needs no address and no port, and
+	// IP firewalls do not see its frames.
+	ListenFrames(iface string) (Frames, error)
+	// RouteTo returns the route to an address, and which of this node's own addresses lies on it. It returns the zero Way if there
+	// is none.
+	RouteTo(remote netip.Addr, own []netip.Addr) vip.Way
 }
 
-// Packets is a bound UDP socket that never blocks, except in Wait. It is safe for concurrent use.
+// Packets is a bound UDP socket.
 type Packets interface {
+	Socket[netip.AddrPort]
 	Port() int
+}
+
+// Frames is a socket whose addresses are MAC addresses.
+type Frames = Socket[[6]byte]
+
+// Socket sends and receives packets. It never blocks, except in Wait, and is safe for concurrent use.
+type Socket[Address comparable] interface {
 	// Wait calls drain at once and whenever packets arrive, until the socket is closed. drain must receive all queued
 	// packets.
 	Wait(drain func())
 	// Receive returns a queued packet. It fails with EAGAIN if there is none, and with net.ErrClosed after Close. Any
-	// other error is an ICMP error about a packet that was sent earlier.
-	Receive(buffer []byte) (n int, from netip.AddrPort, err error)
+	// other error is about the interface, or about a packet that was sent earlier.
+	Receive(buffer []byte) (n int, from Address, err error)
 	// Send sends a packet. It fails if the send buffer is full.
-	Send(packet []byte, to netip.AddrPort) error
+	Send(packet []byte, to Address) error
 	// AcceptOnly makes the kernel drop all packets that do not begin with one of the tags, before it queues them.
 	AcceptOnly(tags []Tag) error
 	Close() error
@@ -117,4 +131,20 @@ func (n hostNetwork) ListenPackets(at netip.AddrPort) (Packets, error) {
 		n.log.Warn("cannot enlarge the buffers of a UDP socket", "error", err)
 	}
 	return socket, nil
+}
+
+func (hostNetwork) ListenFrames(iface string) (Frames, error) {
+	socket, err := listenFrames(iface)
+	if err != nil {
+		return nil, err // A nil *frameSocket would not be a nil Frames.
+	}
+	return socket, nil
+}
+
+func (n hostNetwork) RouteTo(remote netip.Addr, own []netip.Addr) vip.Way {
+	way, err := vip.WayTo(remote, own)
+	if err != nil {
+		n.log.Debug("cannot look up a route", "error", err)
+	}
+	return way
 }

@@ -52,15 +52,17 @@ func (e *PortError) Remedy() string {
 }
 
 // CheckPorts binds each of a node's ports for a moment, and returns an error for each one that cannot be bound.
-func CheckPorts(network Network, ip netip.Addr, gossipPort, clusterPort int) (problems []*PortError) {
-	gossip := netip.AddrPortFrom(ip, uint16(gossipPort))
-	for _, port := range []*PortError{
-		{Key: GossipPortKey, Protocol: "TCP", At: gossip},
-		{Key: GossipPortKey, Protocol: "UDP", At: gossip},
-		{Key: ClusterPortKey, Protocol: "TCP", At: netip.AddrPortFrom(ip, uint16(clusterPort))},
-	} {
-		if port.Err = tryBinding(network, port.Protocol, port.At); port.Err != nil {
-			problems = append(problems, port)
+func CheckPorts(network Network, addresses []netip.Addr, gossipPort, clusterPort int) (problems []*PortError) {
+	for _, ip := range addresses {
+		gossip := netip.AddrPortFrom(ip, uint16(gossipPort))
+		for _, port := range []*PortError{
+			{Key: GossipPortKey, Protocol: "TCP", At: gossip},
+			{Key: GossipPortKey, Protocol: "UDP", At: gossip},
+			{Key: ClusterPortKey, Protocol: "TCP", At: netip.AddrPortFrom(ip, uint16(clusterPort))},
+		} {
+			if port.Err = tryBinding(network, port.Protocol, port.At); port.Err != nil {
+				problems = append(problems, port)
+			}
 		}
 	}
 	return problems

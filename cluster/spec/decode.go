@@ -104,6 +104,9 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, line int, v reflect.Val
 			v.Set(reflect.ValueOf(value))
 		}
 		d.doc.AddError(path, err)
+	case isScalar && bound.TakesOne && v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		d.decodeValue(n, path, line, v.Index(0))
 	case isScalar && hasShortForm(v.Type()):
 		d.decodeValue(n, path, line, v.Field(0))
 	case parse != nil && !isMapping(v.Type()):

@@ -67,6 +67,9 @@ func (r Rules) schemaOf(path string, t reflect.Type) *JSONSchema {
 		s.Type = "array"
 		s.Items = r.schemaOf(path+"[]", t.Elem())
 		target = s.Items
+		if b.TakesOne {
+			s = &JSONSchema{OneOf: []*JSONSchema{s.Items, s}}
+		}
 	case t.Kind() == reflect.Map:
 		target = r.schemaOf(path+"[]", t.Elem())
 		s.Type = "object"

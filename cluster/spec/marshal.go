@@ -45,6 +45,8 @@ func (e *encoder) value(rule string, in Ancestors, v reflect.Value, depth int, l
 		return e.value(rule, in, v.Elem(), depth, lines)
 	case isMapping(v.Type()):
 		return e.mapping(rule, in, v, depth)
+	case v.Kind() == reflect.Slice && v.Len() == 1 && e.rules[rule].TakesOne:
+		return e.value(rule+"[]", in, v.Index(0), depth, false)
 	case v.Kind() == reflect.Slice:
 		list := yaml.Node{Kind: yaml.SequenceNode}
 		if !lines {

@@ -225,31 +225,6 @@ func (c *cluster) livenessDetail(name string) string {
 	return "its renewals reach " + c.Local.Name + ", so check whether a firewall drops UDP packets on the way to it"
 }
 
-// linkConditions returns the broken connections from a node to other nodes that are running. A connection to a node
-// that is down is not a problem of its own.
-func (c *cluster) linkConditions(name string) (list []condition.Condition) {
-	report := c.report(name)
-	var noUDP, noTCP []string
-	for _, peer := range c.nodeNames {
-		if peer == name || !c.isRunning(peer) {
-			continue
-		}
-		if !c.receives(name, peer) {
-			noUDP = append(noUDP, peer)
-		}
-		if slices.Contains(report.TCPUnreachable, peer) {
-			noTCP = append(noTCP, fmt.Sprintf("%s (%s)", peer, c.State.Nodes[peer].Address))
-		}
-	}
-	if len(noUDP) > 0 {
-		list = append(list, condition.OfNode(condition.UDPBlocked, name, "none arrive from "+condition.Enumerate(noUDP)))
-	}
-	if len(noTCP) > 0 {
-		list = append(list, condition.OfNode(condition.TCPBlocked, name, "it cannot connect to "+condition.Enumerate(noTCP)))
-	}
-	return list
-}
-
 // hostConditions returns the problems of a node's host, from its report.
 func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) {
 	add := func(code condition.Code, detail string) {

@@ -1,9 +1,13 @@
 package status
 
-import "net/netip"
+import (
+	"maps"
+	"net/netip"
+	"slices"
+)
 
 // isCabledPair reports whether the cluster consists of two hosts that survive any single fault without a witness. Every group must
-// fall back to VRRP, and the cluster must use another network than the groups do.
+// fall back to VRRP, and the hosts must have a link that no group uses.
 func (c *cluster) isCabledPair() bool {
 	if len(c.State.Nodes) != 2 || len(c.State.Voters.Names) != 2 || len(c.State.Groups) == 0 {
 		return false
@@ -14,22 +18,23 @@ func (c *cluster) isCabledPair() bool {
 		}
 	}
 	for name, node := range c.State.Nodes {
-		if node.IsWitness() || c.listensOnAServiceNetwork(name) {
+		if node.IsWitness() || !c.hasLinkOfItsOwn(name) {
 			return false
 		}
 	}
 	return true
 }
 
-// listensOnAServiceNetwork reports whether a node's cluster address is on an interface that a group uses.
-func (c *cluster) listensOnAServiceNetwork(node string) bool {
-	listen, _ := netip.ParseAddrPort(c.State.Nodes[node].Address) // No network contains the zero address.
-	for _, networks := range c.report(node).Networks {
-		for _, network := range networks {
-			if network.Contains(listen.Addr()) {
-				return true
-			}
-		}
+// hasLinkOfItsOwn reports whether a node reaches its peer from an address whose interface no group uses.
+func (c *cluster) hasLinkOfItsOwn(node string) bool {
+	report := c.report(node)
+	addresses := report.LinkedFrom
+	if len(addresses) == 0 {
+		first, _ := netip.ParseAddrPort(c.State.Nodes[node].Address) // No network contains the zero address.
+		addresses = []netip.Addr{first.Addr()}
 	}
-	return false
+	networks := slices.Concat(slices.Collect(maps.Values(report.Networks))...)
+	return slices.ContainsFunc(addresses, func(listen netip.Addr) bool {
+		return !slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(listen) })
+	})
 }

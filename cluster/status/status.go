@@ -22,6 +22,7 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
+	"vipd/cluster/core/link"
 	"vipd/cluster/core/state"
 )
 
@@ -62,6 +63,7 @@ type Local struct {
 	// ReceivesRenewals reports that the node has been a voter for at least a lease, so Peer.SinceRenewal is valid.
 	ReceivesRenewals bool
 
+	Links    []link.Status
 	Fence    *api.FenceCounters
 	Commands *api.Commands
 	Secret   *api.SecretStatus
@@ -113,6 +115,7 @@ func Take(in Input) api.Status {
 		s.Paused = in.State.Paused
 		c.rank(c.groupNames, listedNodes)
 		s.Nodes = c.nodeStatuses()
+		s.Links = c.linkStatuses()
 		for _, name := range c.groupNames {
 			group := c.groupStatus(c.groups[name])
 			for i := range group.Nodes {

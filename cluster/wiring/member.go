@@ -58,7 +58,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 		IsWitness:       m.Keyring.IsWitness,
 		IsBooting:       o.IsBooting,
 		HasAddress:      o.Network.HasAddress,
-		Dial:            o.Dial,
+		Dial:            m.Gossip.Links.Dial,
 		RetestOn:        m.retestOn,
 		SendConnections: m.sendConnections,
 	})

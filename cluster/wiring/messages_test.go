@@ -29,6 +29,7 @@ var messages = map[string]any{
 	"datagram/voters":         wire.Voters{},
 	"datagram/report":         wire.Report{},
 	"datagram/progress":       wire.Progress{},
+	"datagram/probe":          wire.Probe{},
 	"progress":                progress.Progress{},
 	"report":                  health.Report{},
 	"gossip":                  mesh.MemberMeta{},

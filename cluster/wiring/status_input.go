@@ -38,6 +38,7 @@ func (m *Member) localFacts(cluster health.Cluster) status.Local {
 		CatchingUp:       m.isCatchingUp(cluster),
 		ReceivesRenewals: m.Voter.Renewals.VoterLongerThan(view.Profile.Lease),
 		Fence:            &api.FenceCounters{Enforced: m.options.Fence, Open: m.Gate.Fence.Status().IsOpen},
+		Links:            m.Gossip.Links.Status(),
 		Commands:         &api.Commands{Version: version, MaxCommandVersion: state.CommandVersion, Behind: behind},
 	}
 	if local.Lease > 0 || m.Raft.HasLeader() {
@@ -135,7 +136,7 @@ func (m *Member) noQuorumReason(view *state.State) string {
 	if m.Control.Drills.IsSilent() {
 		return "it has stopped renewing its lease for a drill"
 	}
-	if has, err := m.options.Network.HasAddress(m.options.Listen); err == nil && !has {
+	if has, err := m.options.Network.HasAddress(m.options.Listen); err == nil && !has && len(m.options.AlsoListen) == 0 {
 		return fmt.Sprintf("the host does not have its cluster address, %s", m.options.Listen)
 	}
 	if rolledBack := m.Raft.RolledBack(); rolledBack != nil {

@@ -57,8 +57,9 @@ check:
 promotion is pending and all groups are up, and then exits with 0. It exits with 1 after --timeout.
 After reinstalling a host, run it on that host, because the others do not list it for a moment.
 
---wide also shows the counters of the fence, the packet filter that drops traffic for virtual IPs
-that this host does not hold. A few dropped packets are normal when a group moves.`,
+--wide also shows the links of the local node, if it has several to some peer, and the counters of
+the fence, the packet filter that drops traffic for virtual IPs that this host does not hold. A few
+dropped packets are normal when a group moves.`,
 		Example: `  vipctl status
   vipctl status --wait --timeout 2m
   vipctl status -o json | jq -r '.groups[] | select(.state != "serving").name'
@@ -80,7 +81,7 @@ that this host does not hold. A few dropped packets are normal when a group move
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes are alive and all groups are up")
 	cmd.Flags().BoolVar(&wide, "wide", false,
-		"show all problems, addresses and successors, absolute times, and the fence")
+		"show all problems, addresses and successors, absolute times, the links and the fence")
 	return cmd
 }
 
@@ -117,7 +118,7 @@ func (v statusView) limit() int {
 }
 
 func (v statusView) String() string {
-	sections := []string{v.header(), v.conditions(v.Conditions), v.nodes(), v.groups(), v.fence()}
+	sections := []string{v.header(), v.conditions(v.Conditions), v.nodes(), v.groups(), v.links(), v.fence()}
 	return strings.Join(slices.DeleteFunc(sections, func(section string) bool { return section == "" }), "\n")
 }
 
@@ -215,6 +216,18 @@ func (v statusView) nodes() string {
 	}
 	slices.SortStableFunc(rows, byName)
 	return table(v.paint, []string{"NAME", "ROLE", "STATE", "LEADER", "ADDRESS", "VERSION", "GROUPS"}, rows)
+}
+
+// links lists the local node's links with --wide. A dead one is among the conditions anyway.
+func (v statusView) links() string {
+	if !v.wide || len(v.Links) == 0 {
+		return ""
+	}
+	rows := make([]row, len(v.Links))
+	for i, l := range v.Links {
+		rows[i] = row{cells: []string{l.Peer, l.State(), orDash(l.Interface), l.Local, l.Remote, l.Carries()}, bad: !l.Up}
+	}
+	return table(v.paint, []string{"LINK TO", "STATE", "INTERFACE", "LOCAL", "REMOTE", "CARRIES"}, rows)
 }
 
 func (v statusView) groups() string {

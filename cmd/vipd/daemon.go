@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -155,10 +156,16 @@ func (d *daemon) options(
 	if file.Witness {
 		kernel = platform.Unprivileged(kernel)
 	}
+	var listen netip.Addr
+	var alsoListen []netip.Addr
+	if len(file.Listen) > 0 {
+		listen, alsoListen = file.Listen[0], file.Listen[1:]
+	}
 	return cluster.Options{
 		Options: core.Options{
 			Name:         file.Node,
-			Listen:       file.Listen,
+			Listen:       listen,
+			AlsoListen:   alsoListen,
 			GossipPort:   file.GossipPort,
 			ClusterPort:  file.ClusterPort,
 			Labels:       file.Labels,

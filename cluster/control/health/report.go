@@ -9,6 +9,7 @@ import (
 
 	"vipd/cluster/condition"
 	"vipd/cluster/control/check"
+	"vipd/cluster/core/link"
 	"vipd/vrrp"
 )
 
@@ -99,6 +100,13 @@ type Report struct {
 
 	// Connectivity, as measured by package probe.
 
+	// LinkedFrom has those of the node's addresses from which a link leads to a peer. It is empty if the node has only one.
+	LinkedFrom []netip.Addr `json:"linked_from,omitempty"`
+	// Frames has an entry for each interface on which the node receives datagrams in frames. The value is true if it needs them
+	// because it listens on no address there, and false if only a peer does.
+	Frames map[string]bool `json:"frames,omitempty"`
+	// DeadLinks lists the links that fail while another one to the same peer works.
+	DeadLinks []link.Status `json:"dead_links,omitempty"`
 	// UDPUnreachable lists the live peers whose datagrams do not reach the node.
 	UDPUnreachable []string `json:"udp_unreachable,omitempty"`
 	// Returned lists the members that could register with the node, but that the log does not have as running.

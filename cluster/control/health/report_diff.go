@@ -63,6 +63,8 @@ func (r Report) withoutProgress() Report {
 	r.ServiceFailures = nil
 	r.NeighborTests = nil
 	r.LateHellos = nil
+	r.Frames = nil
+	r.DeadLinks = nil
 	r.Paused = false
 	r.StartupWait = false
 	for name, status := range r.Checks {

@@ -45,6 +45,7 @@ type port struct {
 	noted         map[string]string    // by peer, the MAC address whose way into this host the links know
 	tie           *tie                 // nil while the hellos are conclusive
 
+	heardAt      time.Time // when the last hello was read
 	workedAt     time.Time // when the port was last known to work
 	strikes      int       // consecutive steps with evidence against the port
 	suspectSince time.Time // when that evidence began
@@ -165,6 +166,15 @@ func (p *port) markWorking(at time.Time) {
 	p.isolated = false
 }
 
+// failedAt returns the earliest time at which an isolated port can have failed. One that still receives has only its peers'
+// reports to go by.
+func (p *port) failedAt() time.Time {
+	if arrived := p.heardAt.Add(-helloInterval); len(p.missing)+len(p.late) == len(p.peers) && arrived.After(p.workedAt) {
+		return arrived
+	}
+	return p.workedAt
+}
+
 // strike records evidence that the port has not worked since the given time.
 func (p *port) strike(since time.Time, confirmation time.Duration) {
 	if p.strikes == 0 {
@@ -172,7 +182,8 @@ func (p *port) strike(since time.Time, confirmation time.Duration) {
 	}
 	p.strikes++
 	// The steps are not exactly doubtInterval apart.
-	if p.strikes >= isolationThreshold && time.Since(p.suspectSince) > confirmation-doubtInterval/2 {
+	if !p.isolated && p.strikes >= isolationThreshold && time.Since(p.suspectSince) > confirmation-doubtInterval/2 {
+		p.workedAt = p.failedAt()
 		p.isolated = true
 	}
 }

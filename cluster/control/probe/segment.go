@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
+	"vipd/cluster/core/link"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
@@ -50,6 +51,9 @@ type SegmentOptions struct {
 	Health    *health.Store
 	Kernel    SegmentKernel
 	Links     Links
+	Listen    []netip.Addr // the addresses on which this node listens
+	// UseFrames gives the core its frame links.
+	UseFrames func(interfaces []string, neighbors []link.Neighbor) error
 	// OnChange is called when the result of Segment.Status has changed. It must not block.
 	OnChange func()
 }
@@ -64,9 +68,13 @@ type SegmentOptions struct {
 //
 // A node sends nothing on an interface if all groups there have `probe: false`, or if a peer has the same MAC address.
 type Segment struct {
-	opts  SegmentOptions
-	ports map[string]*port // by interface; used only by Run
-	wake  chan struct{}
+	opts SegmentOptions
+	wake chan struct{}
+
+	// Only Run uses these.
+	ports        map[string]*port // by interface
+	frames       frameLinks
+	framesFailed bool
 
 	mu     sync.Mutex
 	status SegmentStatus
@@ -77,7 +85,8 @@ type SegmentStatus struct {
 	// MissingHellos has an entry for each interface on which this node exchanges hellos. The entry lists the peers
 	// whose hellos do not arrive, sorted.
 	MissingHellos map[string][]string
-	// LateHellos and LossyHellos are described in [health.Report].
+	// Frames, LateHellos and LossyHellos are described in [health.Report].
+	Frames      map[string]bool
 	LateHellos  map[string][]string
 	LossyHellos map[string]map[string]bool
 	// LosesFrames lists the interfaces that keep losing the hellos of all peers, sorted.
@@ -169,6 +178,7 @@ func (s *Segment) step(ctx context.Context, now time.Time, isBeat bool) {
 		}
 		tests.Wait()
 	}
+	s.updateFrameLinks(cluster)
 	s.publish(cluster)
 }
 
@@ -270,7 +280,7 @@ func (s *Segment) receiveHellos(now time.Time, cluster health.Cluster, p *port, 
 	var senders []string
 	for _, hello := range p.socket.Receive() {
 		if id, peer, ok := strings.Cut(string(hello), "\n"); ok && id == s.opts.ClusterID {
-			p.lastHello[peer] = now
+			p.lastHello[peer], p.heardAt = now, now
 			senders = append(senders, peer)
 		}
 	}
@@ -368,6 +378,7 @@ func (s *Segment) noteNewSenders(cluster health.Cluster, p *port, senders []stri
 // publish makes the state of the ports available to Status.
 func (s *Segment) publish(cluster health.Cluster) {
 	status := SegmentStatus{
+		Frames:        s.frames.interfaces,
 		MissingHellos: map[string][]string{},
 		LateHellos:    map[string][]string{},
 		LossyHellos:   map[string]map[string]bool{},

@@ -31,6 +31,8 @@ type AdmissionRequest struct {
 	Replaces string `json:"replaces,omitempty"`
 	// Incarnation identifies the requesting process.
 	Incarnation string `json:"incarnation,omitempty"`
+	// HasAdopted is set if that process has adopted the restart-hold of the previous one.
+	HasAdopted bool `json:"has_adopted,omitempty"`
 	// Member marks an update. If the node has been removed meanwhile, the request fails instead of adding it again.
 	Member bool `json:"member,omitempty"`
 }
@@ -62,12 +64,15 @@ func (a *Admitter) admit(ctx context.Context, r AdmissionRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
 
-	a.awaitOldProcess(ctx, r.Node)
-	if err := a.checkIdentity(r); err != nil {
-		return err
-	}
-	if err := a.endProcessOnSameHost(ctx, r.Node); err != nil {
-		return err
+	predecessor := a.predecessorOf(r)
+	if predecessor == "" {
+		a.awaitOldProcess(ctx, r.Node)
+		if err := a.checkIdentity(r); err != nil {
+			return err
+		}
+		if err := a.endProcessOnSameHost(ctx, r.Node); err != nil {
+			return err
+		}
 	}
 	if err := a.removeReplaced(ctx, r); err != nil {
 		return err
@@ -81,11 +86,24 @@ func (a *Admitter) admit(ctx context.Context, r AdmissionRequest) error {
 	if err := a.Proposer.CheckCommandVersion(r.Node.Name, r.MaxCommandVersion); err != nil {
 		return err
 	}
-	result, err := a.Proposer.Propose(ctx, state.Command{At: time.Now(), By: r.By, Join: &state.Join{Node: r.Node}})
+	join := &state.Join{Node: r.Node, Predecessor: predecessor}
+	result, err := a.Proposer.Propose(ctx, state.Command{At: time.Now(), By: r.By, Join: join})
 	return errors.Join(err, result.Err)
 }
 
 func (a *Admitter) view() *state.State { return a.Proposer.Raft.View() }
+
+// predecessorOf returns the process from which the requester has adopted a restart-hold at another address, or "". The cluster never
+// sees that process end, because the requester keeps renewing its lease.
+func (a *Admitter) predecessorOf(r AdmissionRequest) string {
+	view := a.view()
+	member := view.Member(r.Node.Name, r.Node.DataDirID)
+	isUnderHold := r.HasAdopted && member.Live() && !member.Leaving && member.ExtendedLease != 0
+	if !isUnderHold || member.IsAt(r.Node) || view.Version < state.LinksVersion {
+		return ""
+	}
+	return member.Incarnation
+}
 
 // awaitOldProcess waits briefly while the state says that the node still runs at another address.
 func (a *Admitter) awaitOldProcess(ctx context.Context, node state.Node) {

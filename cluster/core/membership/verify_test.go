@@ -28,7 +28,8 @@ func TestMembersInLogAreKnown(t *testing.T) {
 	clustertest.Check(t, err)
 	log := clustertest.Quiet()
 	g, err := mesh.NewGossip(mesh.GossipOptions{
-		Node: "a", Listen: netip.MustParseAddr("127.0.0.1"), Key: make([]byte, 32), Logger: log,
+		Node: "a", Listen: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Clock: platform.HostClock(),
+		Key: make([]byte, 32), Logger: log,
 		Network: platform.HostNetwork(log),
 	})
 	clustertest.Check(t, err)

@@ -15,9 +15,9 @@ func (g *Gossip) BroadcastAddress() error {
 	if t.broadcasts == nil {
 		return nil
 	}
-	to := netip.AddrPortFrom(broadcast, uint16(t.packets.Port()))
+	to := netip.AddrPortFrom(broadcast, uint16(t.sockets.port))
 	// Every host on the link receives a broadcast, so it must not reveal the tag.
-	return t.packets.Packets.Send(t.sealer.seal([]byte(t.advertised.String())), to)
+	return t.sockets.udp[t.links.listen[0]].Socket.Send(t.sealer.seal([]byte(t.advertised.String())), to)
 }
 
 // receiveBroadcasts turns received broadcasts into hints.

@@ -42,8 +42,8 @@ func TestBroadcastAddress(t *testing.T) {
 		ip("addr", "add", own+"/24", "dev", link)
 		ip("link", "set", link, "up")
 		g, err := NewGossip(GossipOptions{
-			Node: own, Listen: netip.MustParseAddr(own), Port: 7956, Key: key, Cluster: "test", Logger: log,
-			Network: platform.HostNetwork(log),
+			Node: own, Listen: []netip.Addr{netip.MustParseAddr(own)}, Port: 7956, Key: key, Cluster: "test", Logger: log,
+			Clock: platform.HostClock(), Network: platform.HostNetwork(log),
 		})
 		check(t, err)
 		check(t, g.Start(func([][]byte) {}))

@@ -93,17 +93,29 @@ func (s *sealer) open(packet []byte) ([]byte, error) {
 		return nil, errForeign
 	}
 	nonce := packet[1:headerSize]
+	salt, counter := [saltSize]byte(nonce), binary.BigEndian.Uint64(nonce[saltSize:])
+	if s.hasSeen(salt, counter) { // Each further link delivers a copy, which is not worth decrypting.
+		return nil, errReplayed
+	}
 	for _, c := range *s.ciphers.Load() {
 		data, err := c.Open(nil, nonce, packet[headerSize:], nil)
 		if err != nil {
 			continue
 		}
-		if !s.accept([saltSize]byte(nonce), binary.BigEndian.Uint64(nonce[saltSize:])) {
+		if !s.accept(salt, counter) {
 			return nil, errReplayed
 		}
 		return data, nil
 	}
 	return nil, errForeign
+}
+
+// hasSeen reports whether accept would refuse a counter. It changes nothing, so the datagram need not be authentic.
+func (s *sealer) hasSeen(salt [saltSize]byte, counter uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	from := s.known[salt]
+	return from != nil && from.window.has(counter)
 }
 
 // accept records the counter of an authentic datagram. It returns false if the datagram may be a replay.
@@ -145,9 +157,14 @@ const (
 	windowWords = windowBits/64 + 1 // one more, because the newest word is only partly used
 )
 
-// accept records a counter. It returns false if the counter was or may have been used.
+// has reports whether a counter was or may have been used.
+func (w *window) has(counter uint64) bool {
+	return counter <= w.newest && (w.newest-counter >= windowBits || w.seen[counter/64%windowWords]&(1<<(counter%64)) != 0)
+}
+
+// accept records a counter. It returns false if the window has it already.
 func (w *window) accept(counter uint64) bool {
-	if counter+windowBits <= w.newest {
+	if w.has(counter) {
 		return false
 	}
 	if counter > w.newest {
@@ -158,11 +175,6 @@ func (w *window) accept(counter uint64) bool {
 		}
 		w.newest = counter
 	}
-	word := &w.seen[counter/64%windowWords]
-	bit := uint64(1) << (counter % 64)
-	if *word&bit != 0 {
-		return false
-	}
-	*word |= bit
+	w.seen[counter/64%windowWords] |= 1 << (counter % 64)
 	return true
 }

@@ -47,7 +47,7 @@ func TestRestartUnderForgedFlood(t *testing.T) {
 	check(t, err)
 	defer forged.Close()
 	foreign := sealerOf(t, 8, "test")
-	tag := *a.transport.packets.tag.Load() // The attacker has read the members' traffic.
+	tag := *a.transport.sockets.udp[a.Links.listen[0]].tag.Load() // The attacker has read the members' traffic.
 	flood := func(packets int) {
 		for range packets {
 			_, err := forged.Write(append(tag[:], foreign.seal(make([]byte, 60))...))
@@ -94,7 +94,10 @@ func TestJunkCannotCrowdOutAMember(t *testing.T) {
 	received := make(chan []byte, 1)
 	_, err = transport.WriteTo(transport.sealer.seal([]byte("renewal")), transport.advertised.String())
 	check(t, err)
-	transport.readers.Go(func() { transport.read(transport.packets, func(all [][]byte) { received <- all[0] }) })
+	transport.readers.Go(func() {
+		local := transport.links.listen[0]
+		transport.readUDP(local, transport.sockets.udp[local], func(all [][]byte) { received <- all[0] })
+	})
 	select {
 	case <-received:
 	case <-time.After(timeout):
@@ -148,7 +151,8 @@ func TestStrangerGetsNoResponse(t *testing.T) {
 func idleTransport(t *testing.T, keyring *memberlist.Keyring) *transport {
 	log := slog.New(slog.DiscardHandler)
 	transport, err := newTransport(GossipOptions{
-		Listen: netip.MustParseAddr("127.0.0.1"), Key: key, Cluster: "test", Logger: log, Network: platform.HostNetwork(log),
+		Listen: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Clock: platform.HostClock(),
+		Key: key, Cluster: "test", Logger: log, Network: platform.HostNetwork(log),
 	}, keyring)
 	check(t, err)
 	t.Cleanup(func() { check(t, transport.Shutdown()) })

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"vipd/cluster/core/link"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
@@ -21,15 +22,19 @@ import (
 // GossipOptions configure a Gossip.
 type GossipOptions struct {
 	Node   string
-	Listen netip.Addr // the address to bind
+	Listen []netip.Addr // the addresses to bind; the cluster knows the node by the first
 	Port   int
-	// ReachedAt is the address to advertise if it differs from the bound one.
+	// PortDistance is the cluster port minus Port.
+	PortDistance int
+	// ReachedAt is the address to advertise if it differs from the first bound one.
 	ReachedAt netip.AddrPort
-	Key       []byte   // AES key of 32 bytes, shared by the cluster
-	OtherKeys [][]byte // other accepted keys; see SetKeys
-	Cluster   string   // the cluster's id; datagrams from other clusters are ignored
+	Saved     link.Saved // see [Links.Saved]
+	Key       []byte     // AES key of 32 bytes, shared by the cluster
+	OtherKeys [][]byte   // other accepted keys; see SetKeys
+	Cluster   string     // the cluster's id; datagrams from other clusters are ignored
 	Meta      MemberMeta
 	Logger    *slog.Logger
+	Clock     platform.Clock
 	Network   platform.Network
 }
 
@@ -66,6 +71,8 @@ type Gossip struct {
 	Hints chan string
 	// Changed is notified when a member appears, fails, leaves or changes.
 	Changed *loop.Topic
+	// Links carries everything that this node sends to the others.
+	Links *Links
 
 	list      *memberlist.Memberlist // nil before Start
 	keyring   *memberlist.Keyring
@@ -85,7 +92,8 @@ func NewGossip(o GossipOptions) (*Gossip, error) {
 	}
 	d := &delegate{options: o, members: map[string]Peer{}}
 	return &Gossip{
-		Hints: make(chan string, maxHints), Changed: &d.changed, keyring: keyring, delegate: d, transport: transport,
+		Hints: make(chan string, maxHints), Changed: &d.changed, Links: transport.links,
+		keyring: keyring, delegate: d, transport: transport,
 	}, nil
 }
 
@@ -110,7 +118,7 @@ func labelOf(cluster string) string { return "vipd " + cluster }
 func config(o GossipOptions, d *delegate) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = o.Node
-	c.BindAddr = o.Listen.String()
+	c.BindAddr = o.Listen[0].String()
 	c.BindPort = o.Port
 	c.Label = labelOf(o.Cluster)
 	c.EnableCompression = false // for such small datagrams it costs more time than it saves
@@ -152,10 +160,19 @@ func (g *Gossip) Join(ctx context.Context, addresses []string) error {
 	return nil
 }
 
-// Send sends a datagram to host:port, which need not be a known member. It may get lost.
+// Send sends a datagram to host:port, which need not be a known member. It takes all links, but may get lost.
 func (g *Gossip) Send(address string, data []byte) error {
-	_, err := g.transport.WriteTo(g.transport.sealer.seal(data), address)
-	return err
+	return sendTo(address, g.transport.sealer.seal(data), g.Links.sendOnAll)
+}
+
+// UseFrames makes the node receive frames on some interfaces, and gives it frame links to some members there. Call it from one
+// goroutine, after Start.
+func (g *Gossip) UseFrames(interfaces []string, neighbors []link.Neighbor) error {
+	t := g.transport
+	defer g.Links.setNeighbors(neighbors)
+	return t.sockets.setInterfaces(interfaces, func(iface string, socket *frameSocket) {
+		t.readers.Go(func() { t.readFrames(iface, socket) })
+	})
 }
 
 // SetKeys replaces the cluster's key and the other accepted keys. Datagrams that use a removed key are lost. So all
@@ -167,7 +184,7 @@ func (g *Gossip) SetKeys(key []byte, also ...[]byte) error {
 			return fmt.Errorf("add a gossip key: %w", err)
 		}
 	}
-	if err := errors.Join(g.keyring.UseKey(key), g.transport.sealer.set(all), g.transport.packets.setKeys(all)); err != nil {
+	if err := errors.Join(g.keyring.UseKey(key), g.transport.sealer.set(all), g.transport.sockets.setKeys(all)); err != nil {
 		return fmt.Errorf("use a gossip key: %w", err)
 	}
 	for _, k := range g.keyring.GetKeys() {

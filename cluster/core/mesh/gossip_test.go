@@ -48,11 +48,11 @@ func start(t testing.TB, name string, last byte, change func(*GossipOptions)) *n
 	t.Helper()
 	n := &node{t: t, name: name, received: make(chan []byte, 1000)}
 	o := GossipOptions{
-		Node: name, Listen: netip.AddrFrom4([4]byte{127, 0, 0, last}),
+		Node: name, Listen: []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, last})}, Clock: platform.HostClock(),
 		Key: key, Cluster: "test", Meta: MemberMeta{Address: name + ":1", DataDirID: "i-" + name, Version: "v"},
 		Logger: slog.New(slog.DiscardHandler), Network: platform.HostNetwork(slog.New(slog.DiscardHandler)),
 	}
-	o.Port = freePort(t, o.Listen)
+	o.Port = freePort(t, o.Listen[0])
 	if change != nil {
 		change(&o)
 	}
@@ -64,7 +64,7 @@ func start(t testing.TB, name string, last byte, change func(*GossipOptions)) *n
 		}
 	}))
 	n.Gossip = g
-	n.address = net.JoinHostPort(o.Listen.String(), strconv.Itoa(o.Port))
+	n.address = net.JoinHostPort(o.Listen[0].String(), strconv.Itoa(o.Port))
 	t.Cleanup(func() {
 		if err := g.Close(); err != nil {
 			t.Errorf("close %s: %v", name, err)
@@ -267,7 +267,9 @@ func isTimeout(err error) bool {
 // transportAt returns a transport without keys on the host's network.
 func transportAt(at netip.AddrPort) (*transport, error) {
 	log := slog.New(slog.DiscardHandler)
-	o := GossipOptions{Listen: at.Addr(), Port: int(at.Port()), Logger: log, Network: platform.HostNetwork(log)}
+	o := GossipOptions{
+		Listen: []netip.Addr{at.Addr()}, Port: int(at.Port()), Logger: log, Clock: platform.HostClock(), Network: platform.HostNetwork(log),
+	}
 	return newTransport(o, nil)
 }
 

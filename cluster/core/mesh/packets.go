@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"vipd/cluster/core/link"
+	"vipd/cluster/core/wire"
 	"vipd/cluster/platform"
 )
 
@@ -25,37 +27,84 @@ const (
 	packetRate = 50
 )
 
-// read passes datagrams to receive and other packets to memberlist, until the socket is closed. It drains the socket
-// first, so that after a stall the receiver does not conclude from one datagram that the other members have failed.
-func (t *transport) read(socket platform.Packets, receive func(datagrams [][]byte)) {
+// readUDP reads the socket on one of this node's addresses, until it is closed.
+func (t *transport) readUDP(local netip.Addr, socket platform.Socket[netip.AddrPort], receive func(datagrams [][]byte)) {
+	read(socket, receive, func(packet []byte, from netip.AddrPort) []byte {
+		if packet[0] != datagramMark {
+			t.passToMemberlist(packet, from)
+			return nil
+		}
+		data, err := t.open(packet, link.Path{Local: local, Remote: from})
+		if err != nil {
+			t.rejections.Add(from.Addr().Unmap().String(), err)
+		}
+		return data
+	})
+}
+
+// readFrames reads the socket on an interface, until it is closed.
+func (t *transport) readFrames(iface string, socket *frameSocket) {
+	read(socket, t.deliver, func(packet []byte, from [6]byte) []byte {
+		data, err := t.open(packet, link.Path{Interface: iface, MAC: from})
+		if err != nil {
+			t.rejections.Add(net.HardwareAddr(from[:]).String(), err)
+		}
+		return data
+	})
+}
+
+// open decrypts a datagram that has arrived by the reverse of a path. It returns nil for a probe, which it handles itself, and for
+// a copy of a datagram that another link has delivered.
+func (t *transport) open(packet []byte, back link.Path) ([]byte, error) {
+	data, err := t.sealer.open(packet)
+	switch {
+	case errors.Is(err, errReplayed):
+		return nil, nil
+	case err != nil || !wire.IsProbe(data):
+		return data, err
+	}
+	message, err := wire.Parse(data)
+	if probe, ok := message.(wire.Probe); ok {
+		t.links.receive(link.Probe(probe), back)
+	}
+	return nil, err
+}
+
+// deliver passes the datagrams of all sockets on, one batch at a time.
+func (t *transport) deliver(datagrams [][]byte) {
+	t.delivering.Lock()
+	defer t.delivering.Unlock()
+	t.receive(datagrams)
+}
+
+// read passes what unpack makes of each packet to receive, until the socket is closed. It drains the socket first, so that after a
+// stall the receiver does not conclude from one datagram that the other members have failed.
+func read[Address comparable](
+	socket platform.Socket[Address], receive func(datagrams [][]byte), unpack func(packet []byte, from Address) []byte,
+) {
 	buffer := make([]byte, maxPacket)
 	socket.Wait(func() {
-		for {
-			datagrams, more := t.readBatch(socket, buffer)
-			if len(datagrams) > 0 {
+		for more := true; more; {
+			var datagrams [][]byte
+			if datagrams, more = readBatch(socket, buffer, unpack); len(datagrams) > 0 {
 				receive(datagrams)
-			}
-			if !more {
-				return
 			}
 		}
 	})
 }
 
-// readBatch returns the waiting datagrams, decrypted. more is true if there may be others.
-func (t *transport) readBatch(socket platform.Packets, buffer []byte) (datagrams [][]byte, more bool) {
+// readBatch returns the waiting datagrams. more is true if there may be others.
+func readBatch[Address comparable](
+	socket platform.Socket[Address], buffer []byte, unpack func(packet []byte, from Address) []byte,
+) (datagrams [][]byte, more bool) {
 	for range batchPackets {
 		n, from, err := socket.Receive(buffer)
 		switch {
 		case errors.Is(err, syscall.EAGAIN), errors.Is(err, net.ErrClosed):
 			return datagrams, false
-		case err != nil || n == 0: // an ICMP error about a packet sent earlier, or an empty packet
-		case buffer[0] != datagramMark:
-			t.passToMemberlist(buffer[:n], from)
+		case err != nil || n == 0: // an error about a packet sent earlier or about the interface, or an empty packet
 		default:
-			if data, err := t.sealer.open(buffer[:n]); err != nil {
-				t.rejections.Add(from.Addr().Unmap().String(), err)
-			} else {
+			if data := unpack(buffer[:n], from); data != nil {
 				datagrams = append(datagrams, data)
 			}
 		}

@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"context"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/link"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/wire"
 	"vipd/storage"
@@ -22,8 +24,10 @@ type PeersOptions struct {
 	Log    *slog.Logger
 	Gossip *Gossip
 	Raft   consensus.Replica
-	Listen netip.Addr   // the address that this node binds
+	Listen netip.Addr   // the first address that this node binds
 	Dir    *storage.Dir // stores the members' addresses for the next start
+	// SavedLinks is what Dir has of the links.
+	SavedLinks link.Saved
 }
 
 // Peers tracks the addresses of the other members. A member may be at its saved address, the one in the state, or the
@@ -32,6 +36,7 @@ type Peers struct {
 	PeersOptions
 	Isolated   atomic.Bool // no member is reachable at any known address
 	lastRejoin time.Time   // when Join last rejoined gossip after a move
+	savedLinks link.Saved  // what Remember has saved
 
 	mu    sync.Mutex
 	saved []storage.Peer // the saved members, including this node, and those from Add
@@ -39,7 +44,7 @@ type Peers struct {
 
 // NewPeers returns the Peers for the saved members. It contacts none of them.
 func NewPeers(o PeersOptions, saved []storage.Peer) *Peers {
-	return &Peers{PeersOptions: o, saved: saved}
+	return &Peers{PeersOptions: o, saved: saved, savedLinks: o.SavedLinks}
 }
 
 // List returns the other known members. A member that gossip knows at a different address is listed with that address
@@ -81,7 +86,7 @@ func (p *Peers) Add(more []storage.Peer) {
 	}
 }
 
-// Remember saves the addresses of a state's members if they have changed.
+// Remember saves the addresses of a state's members and the links to them, if they have changed. Call it from one goroutine.
 func (p *Peers) Remember(view *state.State) {
 	p.mu.Lock()
 	same := len(p.saved) == len(view.Nodes) && !slices.ContainsFunc(p.saved, func(at storage.Peer) bool {
@@ -89,7 +94,8 @@ func (p *Peers) Remember(view *state.State) {
 		return n == nil || n.Gossip != at.Gossip || n.Address != at.Address
 	})
 	p.mu.Unlock()
-	if same {
+	links := p.Gossip.Links.Saved()
+	if same && maps.EqualFunc(links, p.savedLinks, slices.Equal) {
 		return
 	}
 	var peers []storage.Peer
@@ -99,15 +105,54 @@ func (p *Peers) Remember(view *state.State) {
 	}
 	err := p.Dir.ChangeIdentity(func(id *storage.Identity) {
 		id.Peers = peers
+		id.Links = links
 		id.Listen = p.Listen.String()
 	})
 	if err != nil {
 		p.Log.Warn("cannot save the members' addresses", "error", err)
 		return
 	}
+	p.savedLinks = links
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.saved = peers
+}
+
+// ProbeLinks keeps the links to the other members up to date until ctx ends.
+func (p *Peers) ProbeLinks(ctx context.Context) error {
+	p.Gossip.Links.run(ctx, p.members)
+	return nil
+}
+
+// members returns every address that this node may send to. Those in the state come first, and only they have names once the state
+// is known.
+func (p *Peers) members() (members []link.Member) {
+	add := func(name, gossip, cluster string) {
+		m := link.Member{Name: name}
+		m.Gossip, _ = netip.ParseAddrPort(gossip) // An invalid address is skipped below.
+		m.Cluster, _ = netip.ParseAddrPort(cluster)
+		if m.Gossip.IsValid() && m.Cluster.IsValid() && !slices.Contains(p.Gossip.Links.own.Gossip, m.Gossip) {
+			members = append(members, m)
+		}
+	}
+	nodes := p.Raft.View().Nodes
+	for name, n := range nodes {
+		if name != p.Self.Name {
+			add(name, n.Gossip, n.Address)
+		}
+	}
+	for _, peer := range p.List() {
+		if nodes[peer.Name] != nil {
+			peer.Name = ""
+		}
+		add(peer.Name, peer.Gossip, peer.Address)
+	}
+	for _, peer := range p.Gossip.Members() {
+		if peer.State == Alive {
+			add("", peer.Addr, peer.Meta.Address)
+		}
+	}
+	return members
 }
 
 // SelfMoved reports whether this node was a member at a different address. Raft cannot reach it then, so it has to

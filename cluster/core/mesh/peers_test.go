@@ -39,7 +39,8 @@ func TestAddressNow(t *testing.T) {
 func TestPeersAreSaved(t *testing.T) {
 	log := clustertest.Quiet()
 	g, err := NewGossip(GossipOptions{
-		Node: "a", Listen: netip.MustParseAddr("127.0.0.1"), Key: make([]byte, 32), Logger: log,
+		Node: "a", Listen: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Clock: platform.HostClock(),
+		Key: make([]byte, 32), Logger: log,
 		Network: platform.HostNetwork(log),
 	})
 	clustertest.Check(t, err)

@@ -21,7 +21,7 @@ func TestPacketOfFormerReleases(t *testing.T) {
 	packets, err := platform.HostNetwork(slog.New(slog.DiscardHandler)).ListenPackets(netip.AddrPortFrom(loopback, 0))
 	check(t, err)
 	defer packets.Close()
-	socket := &taggedSocket{Packets: packets, cluster: cluster}
+	socket := &udpSocket{Socket: packets, cluster: cluster, purpose: packetTag}
 	check(t, socket.setKeys(keys))
 	sealer, err := newSealer(keys, cluster)
 	check(t, err)
@@ -38,7 +38,7 @@ func TestPacketOfFormerReleases(t *testing.T) {
 		return buffer[:n]
 	}
 	frozen.Samples(t, "packet.bin", frozen.Unmarked, write, func(t *testing.T, packet []byte) {
-		_, err := peer.WriteToUDPAddrPort(packet, netip.AddrPortFrom(loopback, uint16(socket.Port())))
+		_, err := peer.WriteToUDPAddrPort(packet, netip.AddrPortFrom(loopback, uint16(packets.Port())))
 		check(t, err)
 		var n int
 		poll.Within(t, 10*time.Second, "the packet passes the filter, which needs the same tag", func() bool {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 )
 
@@ -32,10 +33,9 @@ var errTooManyFailures = errors.New("too many failed gossip streams from this ad
 // transport carries memberlist's packets and streams, and this node's datagrams.
 type transport struct {
 	log        *slog.Logger
-	listen     netip.Addr
 	advertised netip.AddrPort // where peers reach this node
-	network    platform.Network
-	packets    *taggedSocket
+	sockets    *sockets
+	links      *Links
 	streams    net.Listener
 	sealer     *sealer
 	rate       *platform.RateLimiter // limits memberlist's packets
@@ -43,6 +43,9 @@ type transport struct {
 	// broadcasts receives the broadcasts of members that are looking for peers. It is nil if that socket is
 	// unavailable.
 	broadcasts platform.Packets
+
+	receive    func(datagrams [][]byte)
+	delivering loop.Mutex // held while receive runs
 
 	packetCh   chan *memberlist.Packet
 	streamCh   chan net.Conn
@@ -59,29 +62,21 @@ func newTransport(o GossipOptions, keyring *memberlist.Keyring) (*transport, err
 	if err != nil {
 		return nil, err
 	}
-	at := netip.AddrPortFrom(o.Listen, uint16(o.Port))
-	streams, err := o.Network.Listen(at)
+	streams, err := platform.ListenOnAll(o.Network, o.Listen, platform.GossipPortKey, o.Port)
 	if err != nil {
-		return nil, &platform.PortError{Key: platform.GossipPortKey, Protocol: "TCP", At: at, Err: err}
+		return nil, err
 	}
-	socket, err := o.Network.ListenPackets(at)
+	sockets, err := openSockets(o, keys)
 	if err != nil {
-		err = &platform.PortError{Key: platform.GossipPortKey, Protocol: "UDP", At: at, Err: err}
 		return nil, errors.Join(err, streams.Close())
-	}
-	packets := &taggedSocket{Packets: socket, cluster: o.Cluster}
-	if err := packets.setKeys(keys); err != nil {
-		return nil, errors.Join(err, socket.Close(), streams.Close())
 	}
 	rejections := platform.NewRejectionLog(o.Logger, "gossip")
 	t := &transport{
 		filter:     memberlistFilter{keyring: keyring, label: labelOf(o.Cluster)},
 		rejections: rejections,
 		log:        o.Logger,
-		listen:     o.Listen,
-		advertised: o.ReachedAt,
-		network:    o.Network,
-		packets:    packets,
+		sockets:    sockets,
+		links:      newLinks(o, sockets, sealer),
 		streams:    platform.NewConnectionLimiter(maxStreams, rejections).Wrap(streams),
 		sealer:     sealer,
 		packetCh:   make(chan *memberlist.Packet, packetQueueLength),
@@ -90,10 +85,8 @@ func newTransport(o GossipOptions, keyring *memberlist.Keyring) (*transport, err
 		rate:       platform.NewRateLimiter(packetRate),
 		failures:   platform.NewRateLimiter(failedStreamRate),
 	}
-	if !t.advertised.IsValid() {
-		t.advertised = netip.AddrPortFrom(o.Listen, uint16(packets.Port()))
-	}
-	if o.Listen.Is4() {
+	t.advertised = t.links.own.Gossip[0]
+	if o.Listen[0].Is4() {
 		t.broadcasts, err = o.Network.ListenPackets(netip.AddrPortFrom(broadcast, uint16(o.Port)))
 		if err != nil {
 			o.Logger.Debug("cannot receive broadcasts; members may lose each other if all addresses change", "error", err)
@@ -104,10 +97,13 @@ func newTransport(o GossipOptions, keyring *memberlist.Keyring) (*transport, err
 
 // start starts the goroutines that read the sockets. Shutdown waits for them.
 func (t *transport) start(receive, receiveBroadcasts func(datagrams [][]byte)) {
-	t.readers.Go(func() { t.read(t.packets, receive) })
+	t.receive = receive
+	for _, local := range t.links.listen {
+		t.readers.Go(func() { t.readUDP(local, t.sockets.udp[local], t.deliver) })
+	}
 	t.readers.Go(t.acceptStreams)
 	if t.broadcasts != nil {
-		t.readers.Go(func() { t.read(t.broadcasts, receiveBroadcasts) })
+		t.readers.Go(func() { t.readUDP(t.links.listen[0], t.broadcasts, receiveBroadcasts) })
 	}
 }
 
@@ -149,24 +145,29 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 
 // WriteTo implements memberlist.Transport. It never blocks.
 func (t *transport) WriteTo(b []byte, address string) (time.Time, error) {
+	return time.Now(), sendTo(address, b, t.links.sendOnBest)
+}
+
+// sendTo sends a packet to host:port.
+func sendTo(address string, packet []byte, send func([]byte, netip.AddrPort) error) error {
 	to, err := netip.ParseAddrPort(address)
+	if err == nil {
+		err = send(packet, to)
+	}
 	if err != nil {
-		return time.Time{}, fmt.Errorf("send to %s: %w", address, err)
+		return fmt.Errorf("send to %s: %w", address, err)
 	}
-	if err := t.packets.Send(b, to); err != nil {
-		return time.Time{}, fmt.Errorf("send to %s: %w", address, err)
-	}
-	return time.Now(), nil
+	return nil
 }
 
 // PacketCh implements memberlist.Transport.
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packetCh }
 
-// DialTimeout implements memberlist.Transport. Streams have the same source address as packets.
+// DialTimeout implements memberlist.Transport.
 func (t *transport) DialTimeout(address string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	conn, err := t.network.Dial(ctx, t.listen, address)
+	conn, err := t.links.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -181,7 +182,7 @@ func (t *transport) Shutdown() error {
 	var err error
 	t.once.Do(func() {
 		close(t.closed)
-		err = errors.Join(t.packets.Close(), t.streams.Close())
+		err = errors.Join(t.sockets.close(), t.streams.Close())
 		if t.broadcasts != nil {
 			err = errors.Join(err, t.broadcasts.Close())
 		}

@@ -41,6 +41,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%v: %s", err, text)
 		}
+		cmd.Version = again.Version // Encode chooses the lowest one that can represent the command.
 		// Compare the resulting states instead of the commands, in which nil and empty lists differ.
 		one, _ := base.Apply(100, cmd)
 		two, _ := base.Apply(100, again)

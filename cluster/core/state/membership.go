@@ -28,6 +28,9 @@ func (i Init) apply(c *change) error {
 // Join adds a member. For an existing member with the same data directory, it updates the addresses and labels.
 type Join struct {
 	Node Node `json:"node"`
+	// Predecessor is the incarnation whose restart-hold the requesting process has adopted, if any. Only a process on the same machine
+	// can do that, so the predecessor is not running any more, although its lease goes on.
+	Predecessor string `json:"predecessor,omitempty"`
 }
 
 func (j Join) apply(c *change) error {
@@ -41,7 +44,7 @@ func (j Join) apply(c *change) error {
 	if err := c.CheckNameFree(n.Name, n.DataDirID); err != nil {
 		return err
 	}
-	if c.RunsElsewhere(n) {
+	if c.RunsElsewhere(n) && j.Predecessor != c.Nodes[n.Name].Incarnation {
 		return fmt.Errorf("%s may still be alive at %s: %w", n.Name, c.Nodes[n.Name].Address, ErrRunning)
 	}
 	next := Node{Name: n.Name, DataDirID: n.DataDirID, Wanted: n.Wanted, Joined: c.at}

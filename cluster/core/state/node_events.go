@@ -175,8 +175,14 @@ func (c *change) completeMove(i int, active GroupActive) {
 	if j < 0 || c.History[j].Node != "" {
 		return
 	}
-	if unassigned := c.History[j]; move.At.Sub(unassigned.At) < sameFailover {
-		// The leader declared the old holder failed just before the successor's takeover reached the log.
+	unassigned := c.History[j]
+	// The leader may have declared the old holder failed just before the successor's takeover reached the log.
+	isOneFailover := move.At.Sub(unassigned.At) < sameFailover
+	// The fallback serves a group whatever the log says, so the measurement counts.
+	g := c.Groups[move.Group]
+	wasServed := c.Version >= LinksVersion && g != nil && g.FallsBack() && move.Duration > 0 &&
+		move.ServedAt.Add(-move.Duration).Sub(unassigned.At) > sameFailover
+	if isOneFailover || wasServed {
 		c.History = slices.Delete(c.History, j, j+1)
 	} else if move.Duration > 0 {
 		c.History[i].Duration = max(move.Duration, move.ServedAt.Sub(unassigned.At))

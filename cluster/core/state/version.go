@@ -13,7 +13,7 @@ import (
 // release, every new field or command therefore needs a higher CommandVersion, which [Command.MinVersion] must return
 // for commands that use it. The leader rejects such commands until all members support them. A test enforces this with
 // testdata/fields.txt.
-const CommandVersion = 3
+const CommandVersion = 4
 
 // RevisionsVersion is the command version from which a cluster keeps earlier specifications and describes their changes.
 const RevisionsVersion = 2
@@ -22,12 +22,20 @@ const RevisionsVersion = 2
 // hosts, ranges of HTTP statuses, reports in pieces, and a history without moves that did not happen.
 const ComparisonVersion = 3
 
+// LinksVersion is the command version from which a node can change its first address during a restart-hold. It also brought
+// a history that does not count a group as down while the fallback serves it.
+const LinksVersion = 4
+
 // MinVersion returns the lowest command version that can represent c.
 func (c Command) MinVersion() int {
 	var set SetGroups
 	switch _, op := c.operation(); op := op.(type) {
 	case *Import:
 		return 2 // It has only what an earlier format could express.
+	case *Join:
+		if op.Predecessor != "" {
+			return LinksVersion
+		}
 	case *RecordEvents:
 		if slices.ContainsFunc(op.Active, func(a GroupActive) bool { return a.From != "" || a.Continues }) {
 			return ComparisonVersion

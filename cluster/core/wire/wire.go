@@ -1,11 +1,13 @@
-// Package wire defines the datagrams that members exchange: those of the lease protocol, and the envelopes of health reports and
-// of progress. A datagram consists of the format version, the kind of message, and the message's fields as a MessagePack array.
+// Package wire defines the datagrams that members exchange: those of the lease protocol, the envelopes of health reports and
+// of progress, and the probes of links. A datagram consists of the format version, the kind of message, and the message's fields
+// as a MessagePack array.
 package wire
 
 import (
 	"errors"
 	"fmt"
 
+	"vipd/cluster/core/link"
 	"vipd/cluster/core/promise"
 )
 
@@ -52,6 +54,14 @@ type Progress struct {
 	Body              []byte
 }
 
+// Probe tests a link. Package mesh handles it.
+type Probe link.Probe
+
+// IsProbe reports whether a datagram is a [Probe].
+func IsProbe(data []byte) bool {
+	return len(data) >= 2 && data[0] == Version && kind(data[1]) == probeKind
+}
+
 // kind is the second byte of a datagram.
 type kind byte
 
@@ -61,6 +71,7 @@ const (
 	votersKind
 	reportKind
 	progressKind
+	probeKind
 )
 
 func (Renewal) kind() kind  { return renewalKind }
@@ -68,6 +79,7 @@ func (Response) kind() kind { return responseKind }
 func (Voters) kind() kind   { return votersKind }
 func (Report) kind() kind   { return reportKind }
 func (Progress) kind() kind { return progressKind }
+func (Probe) kind() kind    { return probeKind }
 
 // Marshal encodes a message.
 func Marshal(m Message) []byte {
@@ -90,6 +102,8 @@ func Parse(data []byte) (Message, error) {
 		return parseAs[Report](fields)
 	case progressKind:
 		return parseAs[Progress](fields)
+	case probeKind:
+		return parseAs[Probe](fields)
 	}
 	return nil, fmt.Errorf("%w: %d", ErrKind, data[1])
 }

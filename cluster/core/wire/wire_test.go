@@ -12,11 +12,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"vipd/cluster/core/link"
 	"vipd/cluster/core/promise"
 )
 
 var (
-	same = cmpopts.EquateComparable(netip.Addr{})
+	same = cmpopts.EquateComparable(netip.Addr{}, netip.AddrPort{})
 
 	four, six = netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
 
@@ -36,6 +37,7 @@ var (
 		},
 		Voters{To: 1, Voters: promise.VotersCommitted{Index: 12, Names: []string{"node1", "node2"}}},
 		Report{Node: "node1", Incarnation: "r", Seq: 1, Body: []byte("{}")},
+		Probe{Sender: link.Addresses{Gossip: []netip.AddrPort{netip.AddrPortFrom(six, 7956)}, PortDistance: -1}, Link: 2, SentAt: 3},
 	}
 )
 

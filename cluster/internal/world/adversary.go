@@ -11,6 +11,7 @@ import (
 
 	"vipd/cluster/core"
 	"vipd/cluster/core/lease"
+	"vipd/cluster/core/link"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
@@ -133,7 +134,10 @@ func (a *adversary) argument(ctx context.Context, m method, parameter reflect.Ty
 	case *string:
 		return a.node()
 	case *[]string:
-		return someOf(a.services.Raft.View().Catalog().Names)
+		return someOf(slices.Concat(a.services.Raft.View().Catalog().Names, networks))
+	case *[]link.Neighbor: // Frames may go to the wrong node.
+		network := pick(networks...)
+		return []link.Neighbor{{Name: a.node(), Interface: network, MAC: [6]byte(pick(a.world.hosts...).mac(network))}}
 	case *netip.Addr:
 		return pick(a.world.addresses()...)
 	case *[]netip.Addr:

@@ -15,7 +15,7 @@
 //
 //   - The events in everyday_events_test.go hit the setups in everyday_setups_test.go, alone and in pairs. The judge checks the
 //     downtime and the recovery, and after a single event also the status and the history. `make test` plays a sample, and
-//     `make long-world` every single event. Open defects are listed in known_failures_test.go.
+//     `make long-world` every single event.
 //   - Under more faults, only safety counts. Then a quorum heals, and has to serve its groups (freeze_test.go).
 //   - In any other scenario, an outage may last as long as one failover, unless the scenario calls expect or judgeOnlySafety.
 //

@@ -36,12 +36,6 @@ func (s everydaySetup) events() []everydayEvent {
 		events = append(events, s.cableEvents(network)...)
 	}
 	for i, e := range events {
-		if e.row == failover && s.uses(fallsBack) {
-			events[i].row = fallback // One failure costs a pair its quorum.
-		}
-		if e.name == fullDisk.name && (s.Hosts == 2 || s.uses("about: role")) {
-			events[i].row = comeback // No other host may be able to serve during the restart.
-		}
 		if e.name == pathCut.name && s.uses(fallsBack) {
 			events[i] = splitPair
 		}
@@ -96,10 +90,13 @@ var hostEvents = []everydayEvent{
 }
 
 func (s everydaySetup) cableEvents(network string) []everydayEvent {
-	// The lease notices a fault on the cluster's network. On another one, the probes have to.
+	// The lease notices a fault on the only network. If it has another link, the probes have to.
 	silent, hits := deadPort, anyHost
+	if len(s.networks()) == 1 {
+		silent = failover
+	}
 	if network == s.clusterNetwork() {
-		silent, hits = failover, anyNode
+		hits = anyNode
 	}
 	cable := func(name string, r row, fault func(*World, *Host, string) func()) everydayEvent {
 		begin := func(w *World, h *Host) func() { return fault(w, h, network) }
@@ -116,7 +113,7 @@ func (s everydaySetup) cableEvents(network string) []everydayEvent {
 	events[0].isCommon = true
 	events[1].isCommon = silent == deadPort
 	// A host of a pair that hears nothing, and has no link of its own, has to assume that its peer is dead, as with keepalived.
-	if s.Hosts > 2 || network != serviceNetwork || s.clusterNetwork() != network {
+	if s.Hosts > 2 || len(s.networks()) > 1 {
 		events = append(events, cable("cut inbound", silent, (*World).CutInbound))
 	}
 	lossy := func(percent float64, r row) everydayEvent {

@@ -2,6 +2,7 @@ package world
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,10 @@ var everydaySetups = []everydaySetup{
 	{name: "pair", Setup: Setup{Hosts: 2, Network: serviceNetwork, Spec: specOf(web("checks: [http]", fallsBack))}},
 	{name: "pair with a link", Setup: Setup{Hosts: 2, Spec: specOf(web("checks: [http]", fallsBack))}},
 	{name: "management network", Setup: withWitness(managementNetwork, web("checks: [http]"))},
+	{name: "two links", Setup: linked(withWitness(serviceNetwork, web("checks: [http]")), serviceNetwork, managementNetwork)},
+	{name: "two links, the cable first", Setup: linked(withWitness(serviceNetwork, web("checks: [http]")), managementNetwork, serviceNetwork)},
+	{name: "pair with two links", Setup: linked(
+		Setup{Hosts: 2, Network: serviceNetwork, Spec: specOf(web("checks: [http]", fallsBack))}, serviceNetwork, managementNetwork)},
 	{name: "two networks", Setup: withWitness(serviceNetwork, web(), outer("priorities: {a: 150}"))},
 	{name: "router", Setup: withWitness(managementNetwork, router()...)},
 	{name: "router pair", Setup: Setup{Hosts: 2, Spec: specOf(router(fallsBack)...)}},
@@ -67,6 +72,12 @@ const fallsBack = "on_quorum_loss: vrrp"
 // withWitness returns two hosts and a witness whose cluster uses the given network.
 func withWitness(network string, groups ...string) Setup {
 	return Setup{Hosts: 3, Witness: true, Network: network, Spec: specOf(groups...)}
+}
+
+// linked returns a setup whose hosts listen on two networks.
+func linked(s Setup, first, second string) Setup {
+	s.Links = [2]string{first, second}
+	return s
 }
 
 // web returns the group g1, which prefers the host a.
@@ -118,7 +129,7 @@ func (s everydaySetup) uses(text string) bool { return strings.Contains(s.Spec, 
 // networks returns the networks that the cluster or a group uses.
 func (s everydaySetup) networks() (used []string) {
 	for _, network := range networks {
-		if network == s.clusterNetwork() || s.uses("interface: "+network) {
+		if network == s.clusterNetwork() || slices.Contains(s.Links[:], network) || s.uses("interface: "+network) {
 			used = append(used, network)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
-	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -64,9 +63,7 @@ func TestEverydayEvents(t *testing.T) {
 
 func TestLongEverydayEvents(t *testing.T) {
 	need.Time(t)
-	if playSingleEvents(t, func(everydaySetup, strike) bool { return true }) {
-		checkKnownFailuresRemain(t)
-	}
+	playSingleEvents(t, func(everydaySetup, strike) bool { return true })
 }
 
 // isSampled depends only on names, so that a new setup or event does not change which others are played.
@@ -76,17 +73,14 @@ func isSampled(setup everydaySetup, s strike) bool {
 	return isInSample || (isUsual && setup.name == everydaySetups[0].name) || (isUsual && s.isCommon && s.victim != lastNode)
 }
 
-// playSingleEvents reports whether it has played every selected trial, which the flag -run can prevent.
-func playSingleEvents(t *testing.T, isSelected func(everydaySetup, strike) bool) (isComplete bool) {
-	isComplete = true
+func playSingleEvents(t *testing.T, isSelected func(everydaySetup, strike) bool) {
 	for _, setup := range everydaySetups {
 		for _, s := range setup.strikes() {
-			if isSelected(setup, s) && !(trial{setup, []strike{s}}).play(t, *seedFlag) {
-				isComplete = false
+			if isSelected(setup, s) {
+				trial{setup, []strike{s}}.play(t, *seedFlag)
 			}
 		}
 	}
-	return isComplete
 }
 
 // Two events that overlap cost no more than their sum. Unlike single events, they also vary in length.
@@ -102,14 +96,6 @@ func playPairs(t *testing.T, seeds []uint64) {
 		second := draw(random, slices.DeleteFunc(setup.strikes(), first.rulesOut))
 		first.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, first.lasts})
 		second.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, second.lasts, time.Minute})
-		if first.name == pathCut.name && first.lasts < time.Second {
-			first.row = failover // Nobody can know of the cut yet, so a handover may count on the path.
-		}
-		for _, s := range []*strike{&first, &second} {
-			if s.name == fullDisk.name {
-				s.row = comeback // The other event may leave no host that could serve during the restart.
-			}
-		}
 		trial{setup, []strike{first, second}}.play(t, seed)
 	}
 }
@@ -143,33 +129,34 @@ func (tr trial) String() string {
 	return strings.Join(parts, ", ")
 }
 
-func (tr trial) play(t *testing.T, seed uint64) (wasPlayed bool) {
+func (tr trial) play(t *testing.T, seed uint64) {
 	t.Run(tr.String(), func(t *testing.T) {
-		wasPlayed = true
 		replay := labelWithReplay(t.Name(), seed)
 		setup := tr.setup.Setup
 		setup.Seed = seed + uint64(crc32.ChecksumIEEE([]byte(tr.String())))
 		run(t, setup, tr.run).report(t, replay)
 	})
-	return wasPlayed
+}
+
+// complain fails the trial for each complaint of the judge.
+func (w *World) complain(tr trial, complaints []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, complaint := range complaints {
+		w.fail("%s: %s", tr, complaint)
+	}
 }
 
 func (tr trial) run(w *World) {
 	w.judgeOnlySafety() // The totals are stricter than the rule for each outage.
 	victims := tr.setup.prepare(w, tr.strikes[0].victim)
-	atRest := w.judgeHealth()
+	atRest := w.judgeHealth() // Some setups have a warning by nature; see TestEverydaySetupsAreHealthy.
 	began := time.Now()
 	w.startClients()
 	w.Sleep(historyResolution) // The history may date an outage that much too early.
 
-	var rows []row
 	var ends []func()
-	for i, s := range tr.strikes {
-		rows = append(rows, s.row)
-		// Nothing but the group itself can test a port that drops it, or a service that works nowhere.
-		if s.row == filteredPort || (s.row == failedCheck && s.hits == everyone && tr.setup.uses("about: service")) {
-			rows = append(rows, slices.Repeat([]row{s.row}, tr.retests(i))...)
-		}
+	for _, s := range tr.strikes {
 		ends = append(ends, s.begin(w, victims[s.victim]))
 		w.Sleep(s.lasts)
 	}
@@ -187,19 +174,10 @@ func (tr trial) run(w *World) {
 
 	w.complain(tr, w.awaitRecovery(atRest, damping<<tr.retests(0)))
 	w.Sleep(historyResolution) // The last move has to be recorded, and must be the last one.
-	w.complain(tr, w.judgeTotals(rows))
+	w.complain(tr, w.judgeTotals(tr.rows()))
 	if isSingle {
 		w.complain(tr, w.judgeHistory(began))
 	}
-}
-
-// retests returns how often vipd may test the victim of a strike again, by giving it the group, before the strike is repaired.
-func (tr trial) retests(strike int) int {
-	lasts := time.Duration(len(tr.strikes)-1-strike) * recoveryTime
-	for _, s := range tr.strikes[strike:] {
-		lasts += s.lasts
-	}
-	return bits.Len(uint(lasts/damping+1)) - 1 // The wait doubles each time.
 }
 
 // prepare brings a cluster that has just booted to rest, with the leader where the first victim needs it. It returns the node of

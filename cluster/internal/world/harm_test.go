@@ -265,13 +265,15 @@ func TestManyChecksNeedNoFragments(t *testing.T) {
 	})
 }
 
-// withoutQuorum plays a scenario on a pair that has lost the link between its hosts, and so elects holders by VRRP.
+// withoutQuorum plays a scenario on a pair that gets no renewals through, and so elects holders by VRRP.
 func withoutQuorum(t *testing.T, groups []string, scenario func(w *World, a, b *Host)) {
 	t.Helper()
 	Play(t, Setup{Hosts: 2, Spec: specOf(groups...)}, func(w *World) {
 		w.judgeOnlySafety()
 		w.Sleep(settleTimeout)
 		w.CutCable(w.Host("b"), managementNetwork)
+		w.BlockUDP(w.Host("a"))
+		w.BlockUDP(w.Host("b"))
 		w.Sleep(settleTimeout)
 		scenario(w, w.Host("a"), w.Host("b"))
 	})

@@ -21,7 +21,8 @@ type Host struct {
 	Name        string
 	world       *World
 	ip          netip.Addr
-	portOffset  int // is added to the default ports at the next start
+	links       []string // see Setup.Links; a change takes effect at the next start
+	portOffset  int      // is added to the default ports at the next start
 	disk        *disk
 	unit        loop.Mutex   // held while the daemon is being started or stopped
 	serviceDown atomic.Bool  // makes ServiceCheck fail on this host

@@ -18,6 +18,8 @@ import (
 // in which some host could have held the group. An outage with a moment in which none could is a comeback.
 //
 // What vipd tells an operator is one more observation, which must agree with the first two (judge_views.go).
+//
+// The trials in everyday_test.go cause the events, and everyday_rows_test.go says which rows they count as.
 
 // A row of the table is a kind of event.
 type row string
@@ -50,15 +52,22 @@ const keepalivedFailover = 3600 * time.Millisecond
 // accept what a user would call an outage.
 func downtimes(t terms) map[row]time.Duration {
 	handover := 20*time.Millisecond + t.roundTrip + t.release + t.prepare
+	var (
+		margin        = t.lease / 20 // Voters keep a grant a little longer than its lease.
+		threeHellos   = 900 * time.Millisecond
+		confirmation  = min(max(t.lease, time.Second), 3*time.Second) * 3 / 5 // that the rest of the network works
+		repeatedProbe = 4 * time.Second                                       // Several probes in a row have to fail.
+		election      = 4 * time.Second                                       // including the commit that puts a node back in line
+	)
 	return map[row]time.Duration{
 		harmless:     0,
 		plannedMove:  handover,
-		failover:     t.lease + t.lease/20 + t.roundTrip + t.prepare,
+		failover:     t.lease + margin + t.roundTrip + t.prepare,
 		failedCheck:  t.check + handover,
-		deadPort:     900*time.Millisecond + min(max(t.lease, time.Second), 3*time.Second)*3/5 + handover,
-		filteredPort: t.probe + 4*time.Second + handover,
+		deadPort:     threeHellos + confirmation + handover,
+		filteredPort: t.probe + repeatedProbe + handover,
 		fallback:     t.lease + keepalivedFailover + t.prepare,
-		comeback:     t.lease + 4*time.Second + max(t.check, t.masterDown) + t.prepare,
+		comeback:     t.lease + election + max(t.check, t.masterDown) + t.prepare,
 	}
 }
 

@@ -107,39 +107,55 @@ func (c *client) observe(w *World) {
 	}
 	c.observedAt = now
 
-	ip := c.address.Prefix.Addr()
-	g := w.orders.groups[c.group]
-	isOrdered := g != nil && slices.ContainsFunc(g.Addresses, func(a state.Address) bool { return a.Prefix == c.address.Prefix })
-	// VRRP elects a second holder if any host misses adverts.
-	losesAdverts := isOrdered && g.FallsBack() && slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.lossFor(g) > 0 }) &&
-		!c.holder().reachesQuorum(g, 1)
-	if !isOrdered || !c.holder().couldHold(g) || c.holder().lossFor(g) > 0 || losesAdverts {
+	g := c.orderedGroup(w)
+	if g == nil || c.isHolderDisturbed(w, g) {
 		c.disturbedAt = now
 	}
-	holder := w.serverOf(ip)
-	if holder != nil && !c.holder().serves(ip) {
-		c.holders = append(c.holders, holder)
-	}
-
-	isSecondHolder := func(h *Host) bool { return h != holder && h.serves(ip) }
-	c.hadTwoHolders = c.hadTwoHolders || (isOrdered && g.FallsBack() && slices.ContainsFunc(w.hosts, isSecondHolder))
-
+	holder := c.followHolder(w, g)
 	wasDown := c.isDown
-	c.isDown = !isOrdered || !c.isServedBy(w.network.neighbors[ip], g)
-	if !c.isDown {
+	if c.isDown = g == nil || !c.isServedBy(w.network.neighbors[c.address.Prefix.Addr()], g); !c.isDown {
 		return
 	}
 	if !wasDown {
 		c.outages = append(c.outages, outage{from: now, to: now})
 	}
 	// During a pause, the operator has forbidden the other hosts to take over.
-	c.isPossible = isOrdered && slices.ContainsFunc(w.hosts, func(h *Host) bool {
+	c.isPossible = g != nil && slices.ContainsFunc(w.hosts, func(h *Host) bool {
 		return h.couldHold(g) && (!w.orders.isPaused || h == c.holder())
 	})
 	o := &c.outages[len(c.outages)-1]
 	o.wasHopeless = o.wasHopeless || !c.isPossible
 	o.wasUnheld = o.wasUnheld || holder == nil
 	o.wasDisturbed = o.wasDisturbed || now.Sub(c.disturbedAt) < w.orders.longestLease
+}
+
+// orderedGroup returns the client's group, or nil if the operator has taken the address out of it.
+func (c *client) orderedGroup(w *World) *state.Group {
+	g := w.orders.groups[c.group]
+	if g == nil || !slices.ContainsFunc(g.Addresses, func(a state.Address) bool { return a.Prefix == c.address.Prefix }) {
+		return nil
+	}
+	return g
+}
+
+// isHolderDisturbed reports whether the last holder is unable to serve the client well.
+func (c *client) isHolderDisturbed(w *World, g *state.Group) bool {
+	// VRRP elects a second holder if any host misses adverts.
+	losesAdverts := g.FallsBack() && slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.lossFor(g) > 0 }) &&
+		!c.holder().reachesQuorum(g, anyLoss)
+	return !c.holder().couldHold(g) || c.holder().lossFor(g) > 0 || losesAdverts
+}
+
+// followHolder records which host has the address, and returns it or nil. g may be nil.
+func (c *client) followHolder(w *World, g *state.Group) *Host {
+	ip := c.address.Prefix.Addr()
+	holder := w.serverOf(ip)
+	if holder != nil && !c.holder().serves(ip) {
+		c.holders = append(c.holders, holder)
+	}
+	isSecondHolder := func(h *Host) bool { return h != holder && h.serves(ip) }
+	c.hadTwoHolders = c.hadTwoHolders || (g != nil && g.FallsBack() && slices.ContainsFunc(w.hosts, isSecondHolder))
+	return holder
 }
 
 // isServedBy reports whether the client gets responses from the host in its neighbour cache.

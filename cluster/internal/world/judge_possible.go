@@ -10,6 +10,12 @@ import (
 // This file says what is possible in the world, from the state of its machines, cables and services and from the operator's
 // orders. It reads nothing from inside a daemon. All functions need the world's mu.
 
+// Shares of the frames that a cable loses.
+const (
+	unnoticeableLoss = 0.01 // to a client
+	anyLoss          = 1
+)
+
 // couldHold reports whether a correct vipd could serve a group's clients from this host. It cannot count on clients or a
 // quorum that it reaches only through a bad cable.
 func (h *Host) couldHold(g *state.Group) bool { return h.couldHoldDespite(0, g) }
@@ -19,13 +25,13 @@ func (h *Host) couldHold(g *state.Group) bool { return h.couldHoldDespite(0, g) 
 func (h *Host) mightSucceed(g *state.Group) bool {
 	defer func(primary *Host) { h.world.primary = primary }(h.world.primary)
 	h.world.primary = h
-	return h.couldHoldDespite(1, g)
+	return h.couldHoldDespite(anyLoss, g)
 }
 
 func (h *Host) couldHoldDespite(loss float64, g *state.Group) bool {
 	o := h.world.orders
 	isAllowed := g.Allows(&state.Node{Name: h.Name}) && !h.isWitness() && !o.drained[h.Name]
-	isReady := h.runsVipd() && h.couldServe(g) && h.lossFor(g) <= max(loss, 0.01)
+	isReady := h.runsVipd() && h.couldServe(g) && h.lossFor(g) <= max(loss, unnoticeableLoss)
 	return isAllowed && isReady && (g.FallsBack() || h.reachesQuorum(g, loss))
 }
 
@@ -70,8 +76,8 @@ func (h *Host) runsVipd() bool {
 // isMissing reports whether the host is a member whose daemon does not run.
 func (h *Host) isMissing() bool { return !h.runsVipd() && !h.world.orders.removed[h.Name] }
 
-// reachesQuorum reports whether the host exchanges datagrams with a majority of the members, on the cluster's network or on that
-// of a group. Such a majority contains one of the voters, whichever those are by default. Cables that lose more than
+// reachesQuorum reports whether the host exchanges datagrams with a majority of the members, on a network that they listen on or on
+// that of a group. Such a majority contains one of the voters, whichever those are by default. Cables that lose more than
 // maxLoss do not count.
 func (h *Host) reachesQuorum(g *state.Group, maxLoss float64) bool {
 	w := h.world
@@ -85,7 +91,8 @@ func (h *Host) reachesQuorum(g *state.Group, maxLoss float64) bool {
 			isClean := h == peer || max(h.ports[network].loss, peer.ports[network].loss) <= maxLoss
 			return isClean && w.network.connects(network, h, peer) && w.network.connects(network, peer, h)
 		}
-		isConnected := connects(w.setup.clusterNetwork()) || (!peer.isWitness() && connects(g.Interface))
+		isConnected := connects(w.setup.clusterNetwork()) ||
+			(!peer.isWitness() && (connects(g.Interface) || slices.ContainsFunc(h.links, connects)))
 		if peer.runsVipd() && peer.remembersItsGrants() && isConnected && h.udpBlocked+peer.udpBlocked == 0 {
 			reached++
 		}

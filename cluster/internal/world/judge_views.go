@@ -58,9 +58,19 @@ func (w *World) unnamedCauses(status api.Status) (causes []string) {
 		if node.Drained != w.orders.drained[h.Name] {
 			causes = append(causes, h.Name+" is drained")
 		}
+		if at := w.Host(status.Node); at.isWitness() && !w.network.connects(w.setup.clusterNetwork(), h, at) {
+			if !conditions.Has(condition.UDPBlocked, at.Name) { // The host's reports do not arrive, so that is all there is to say.
+				causes = append(causes, "it does not hear "+h.Name)
+			}
+			continue
+		}
 		lacksCarrier := func(c *client) bool { return h.ports[c.address.Interface].noCarrier > 0 }
 		if slices.ContainsFunc(w.clients, lacksCarrier) && !conditions.Has(condition.InterfaceDown, h.Name) {
 			causes = append(causes, "a cable of "+h.Name+" is pulled")
+		}
+		isLinkCut := len(h.links) > 0 && !h.ports[managementNetwork].forwards()
+		if isLinkCut && !conditions.Has(condition.LinkDown, h.Name) {
+			causes = append(causes, "a link of "+h.Name+" is down")
 		}
 		if w.orders.checks["http"] != nil && h.serviceDown.Load() && !conditions.Has(condition.CheckFailing, h.Name) {
 			causes = append(causes, "the service on "+h.Name+" is down")
@@ -78,10 +88,10 @@ func (w *World) lieAbout(g api.GroupStatus, status api.Status) string {
 	c, ordered := clients[0], w.orders.groups[g.Name]
 	isServed := !slices.ContainsFunc(clients, func(c *client) bool { return c.isDown })
 	// A broken service or a filter for the VIP can only show on a host that has held the group.
-	isStandby := func(h *Host) bool {
+	standbys := slices.DeleteFunc(w.Hosts(c.holder()), func(h *Host) bool {
 		isUntried := !slices.Contains(c.holders, h) && h.runsVipd() && (h.filtersVIPs() || h.serviceDown.Load())
-		return h != c.holder() && (h.mightSucceed(ordered) || isUntried)
-	}
+		return !h.mightSucceed(ordered) && !isUntried
+	})
 	claimsTolerance := status.FaultTolerance != nil && status.FaultTolerance.Nodes > 0
 	switch {
 	case !isServed && (g.State == api.GroupServing || status.Health == api.OK || claimsTolerance):
@@ -92,8 +102,8 @@ func (w *World) lieAbout(g api.GroupStatus, status api.Status) string {
 		return "clients are served"
 	case isServed && g.Holder != c.holder().Name:
 		return c.holder().Name + " holds it"
-	case (g.Standbys > 0 || claimsTolerance) && !slices.ContainsFunc(w.hosts, isStandby):
-		return "no host could take over"
+	case g.Standbys > len(standbys) || (claimsTolerance && len(standbys) == 0):
+		return fmt.Sprintf("only %q could take over", names(standbys))
 	case status.Health == api.OK && slices.ContainsFunc(w.hosts, (*Host).isMissing):
 		return "a node is down"
 	}
@@ -116,6 +126,7 @@ func (w *World) judgeHealth() (complaints []string) {
 	}
 	for _, h := range w.fullNodes() {
 		if _, err := call(h, api.DrainRequest{Node: h.Name, On: true, DryRun: true}); err != nil {
+			// This has to read as it did at rest, when the roles of the hosts may have been the reverse.
 			complain("a drain is refused on a host that holds g1: %t", h.Holds("g1"))
 		}
 	}

@@ -149,6 +149,9 @@ func (a *addresses) Adopt(guarded []netip.Addr) (adopted []vip.Address, err erro
 // Foreign implements platform.Addresses.
 func (a *addresses) Foreign() (foreign []vip.Address, err error) {
 	err = a.call(func() error {
+		for _, ip := range a.host.listen() {
+			foreign = append(foreign, vip.Address{Prefix: netip.PrefixFrom(ip, 16), Interface: a.host.networkOf(ip)})
+		}
 		for _, configured := range a.host.addresses {
 			if configured.owner != a.process {
 				foreign = append(foreign, configured.Address)

@@ -27,7 +27,7 @@ func (p *process) HasAddress(ip netip.Addr) (bool, error) {
 	h := p.host
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
-	return ip == h.ip || slices.ContainsFunc(h.addresses, func(a hostAddress) bool { return a.Prefix.Addr() == ip }), nil
+	return h.world.network.hosts[ip] == h || slices.ContainsFunc(h.addresses, func(a hostAddress) bool { return a.Prefix.Addr() == ip }), nil
 }
 
 // DefaultAddress implements platform.Network.
@@ -111,7 +111,7 @@ func (p *process) Dial(ctx context.Context, from netip.Addr, to string) (net.Con
 	}
 	backoff := time.Second
 	for {
-		conn, wait, err := p.dial(at)
+		conn, wait, err := p.dial(from, at)
 		if conn != nil || err != nil {
 			return conn, err
 		}
@@ -131,7 +131,7 @@ func (p *process) Dial(ctx context.Context, from netip.Addr, to string) (net.Con
 
 // dial makes one attempt to connect. If it returns neither a connection nor an error, the caller must try again: after
 // the returned duration, or after a retransmission timeout if that is 0.
-func (p *process) dial(to netip.AddrPort) (net.Conn, time.Duration, error) {
+func (p *process) dial(from netip.Addr, to netip.AddrPort) (net.Conn, time.Duration, error) {
 	w := p.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -145,16 +145,16 @@ func (p *process) dial(to netip.AddrPort) (net.Conn, time.Duration, error) {
 		return nil, time.Millisecond, nil
 	}
 	filtered := slices.ContainsFunc(w.hosts, func(h *Host) bool {
-		return h.connectBlocked > 0 && h.ip == to.Addr() && h != p.host
+		return h.connectBlocked > 0 && h == n.hosts[to.Addr()] && h != p.host
 	})
-	if _, ok := n.roundTrip(p.host.ip, to.Addr()); !ok || filtered {
+	if _, ok := n.roundTrip(from, to.Addr()); !ok || filtered {
 		return nil, 0, nil
 	}
 	l := n.listeners[to]
 	if l == nil || len(l.waiting) == backlog {
 		return nil, 0, refused
 	}
-	here, there := n.pair(p, netip.AddrPortFrom(p.host.ip, n.port()), l.owner, to)
+	here, there := n.pair(p, netip.AddrPortFrom(from, n.port()), l.owner, to)
 	l.waiting = append(l.waiting, there)
 	l.changed.Broadcast()
 	return here, 0, nil

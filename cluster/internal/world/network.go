@@ -61,12 +61,13 @@ func newNetwork(w *World, seed uint64) *network {
 	}
 }
 
-// delay returns the delay of a packet on the cluster's network, or false if the packet is lost.
+// delay returns the delay of a packet between two addresses, or false if the packet is lost.
 func (n *network) delay(from, to netip.Addr) (time.Duration, bool) {
-	if n.hosts[from] == nil || n.hosts[to] == nil {
+	sender, receiver := n.hosts[from], n.hosts[to]
+	if sender == nil || receiver == nil || sender.networkOf(from) != receiver.networkOf(to) {
 		return 0, false
 	}
-	return n.delayOn(n.world.setup.clusterNetwork(), n.hosts[from], n.hosts[to])
+	return n.delayOn(sender.networkOf(from), sender, receiver)
 }
 
 // delayOn is like delay, for any network.
@@ -100,8 +101,8 @@ func (n *network) exchangesFrames(network string, a, b *Host) bool {
 
 // roundTrip is like delay, but for a TCP segment and its acknowledgement.
 func (n *network) roundTrip(from, to netip.Addr) (time.Duration, bool) {
-	for _, h := range n.world.hosts {
-		if h.tcpBlocked > 0 && (h.ip == from || h.ip == to) {
+	for _, h := range []*Host{n.hosts[from], n.hosts[to]} {
+		if h != nil && h.tcpBlocked > 0 {
 			return 0, false
 		}
 	}

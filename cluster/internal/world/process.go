@@ -56,7 +56,8 @@ func (h *Host) start() (*process, error) {
 		Options: core.Options{
 			Name:         h.Name,
 			Version:      "world",
-			Listen:       h.ip,
+			Listen:       h.listen()[0],
+			AlsoListen:   h.listen()[1:],
 			GossipPort:   7956 + h.portOffset,
 			ClusterPort:  7957 + h.portOffset,
 			Fence:        true,

@@ -17,7 +17,9 @@ type Setup struct {
 	Hosts, Groups int
 	Spec          string // a specification in YAML, in place of Groups
 	Network       string // the network that the cluster uses; the default is the management network
-	Witness       bool   // the last host is an unprivileged witness behind NAT
+	// Links lists the networks on which the hosts listen, if that is not just Network. A witness is only on Network.
+	Links   [2]string
+	Witness bool // the last host is an unprivileged witness behind NAT
 	// WitnessRoundTrip is the distance between the witness and the hosts.
 	WitnessRoundTrip time.Duration
 	Seed             uint64 // for everything random

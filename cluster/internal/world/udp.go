@@ -35,6 +35,14 @@ type packet struct {
 
 // ListenPackets implements platform.Network.
 func (p *process) ListenPackets(at netip.AddrPort) (platform.Packets, error) {
+	socket, err := p.listenPackets(at)
+	if err != nil {
+		return nil, err
+	}
+	return socket, nil
+}
+
+func (p *process) listenPackets(at netip.AddrPort) (*packets, error) {
 	w := p.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -141,6 +142,7 @@ func newWorld(s Setup, root string) *World {
 			ip:            netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}),
 			on:            true,
 			disk:          newDisk(w, filepath.Join(root, name)),
+			links:         slices.DeleteFunc(slices.Clone(s.Links[:]), func(network string) bool { return network == "" }),
 			timers:        map[*timer]bool{},
 			watchers:      map[chan<- struct{}]bool{},
 			fenceWatchers: map[chan<- struct{}]bool{},
@@ -149,7 +151,9 @@ func newWorld(s Setup, root string) *World {
 			hardware:   driftingClock{rate: 1, at: int64(i+1) * int64(time.Hour), since: w.began},
 			kernelTime: driftingClock{rate: 1, at: int64(i+1) * int64(time.Minute), since: w.began},
 		})
-		w.network.hosts[w.hosts[i].ip] = w.hosts[i]
+		for _, network := range networks {
+			w.network.hosts[w.hosts[i].addressOn(network)] = w.hosts[i]
+		}
 	}
 	for _, g := range s.specification().Groups {
 		w.vips = append(w.vips, g.IPs()...)

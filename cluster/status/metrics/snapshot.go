@@ -87,6 +87,9 @@ var (
 	bondLinks     = describe("vipd_bond_links", "The number of members of a bond.", "bond")
 	bondUsable    = describe("vipd_bond_links_usable", "The number of members of a bond that can carry traffic.", "bond")
 
+	linkUp = describe("vipd_link_up",
+		"Whether a link from this node to another works. Absent if both have one address and no other link.",
+		"peer", "interface", "local", "remote")
 	fenceDropped = describe("vipd_fence_dropped_packets_total",
 		"Dropped packets to or from virtual IPs that this node did not hold.", "protocol", "direction")
 )
@@ -191,6 +194,9 @@ func (c Snapshot) collectHost(out emitter) {
 			protocol, direction, _ := strings.Cut(key, "_")
 			out.counter(fenceDropped, count, protocol, direction)
 		}
+	}
+	for _, link := range c.Status.Links {
+		out.flag(linkUp, link.Up, link.Peer, link.Interface, link.Local, link.Remote)
 	}
 	for _, status := range c.Checks {
 		about := cmp.Or(status.About, state.AboutHost)

@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-func TestSecondNetworkFinding(t *testing.T) {
-	if found := secondNetworkFinding("eth0", nil); found != nil {
+func TestSingleLinkFinding(t *testing.T) {
+	if found := singleLinkFinding("eth0", nil); found != nil {
 		t.Errorf("with a single network: %v", found)
 	}
-	found := secondNetworkFinding("eth0", []string{"eth2", "eth1", "eth2"})
+	found := singleLinkFinding("eth0", []string{"eth2", "eth1", "eth2"})
 	if len(found) != 1 || !strings.Contains(found[0].Text, "on eth1, eth2 also depend on eth0") {
 		t.Errorf("with separate networks: %v", found)
 	}

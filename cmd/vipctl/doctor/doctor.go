@@ -54,7 +54,7 @@ type Host struct {
 	// Daemon is the daemon's process ID, or 0 if unknown.
 	Daemon int
 
-	listensByDefault bool // the node file has no `listen`, so File.Listen is the address of the default route
+	listensByDefault bool // the node file has no `listen`, so File.Listen has the address of the default route
 }
 
 // virtualIP is one virtual IP of the specification.
@@ -71,9 +71,11 @@ type virtualIP struct {
 
 // Examine returns all findings, the most severe first.
 func Examine(ctx context.Context, h Host) []Finding {
-	if !h.File.Listen.IsValid() { // The daemon falls back to the same address.
+	if len(h.File.Listen) == 0 { // The daemon falls back to the same address.
 		h.listensByDefault = true
-		h.File.Listen, _ = vip.DefaultAddress(func(netip.Addr) bool { return false })
+		if ip, _ := vip.DefaultAddress(func(netip.Addr) bool { return false }); ip.IsValid() {
+			h.File.Listen = []netip.Addr{ip}
+		}
 	}
 	checks := []func(context.Context) []Finding{
 		h.checkNode,

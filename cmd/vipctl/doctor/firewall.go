@@ -23,7 +23,7 @@ type packet struct {
 // the packet.
 func (h Host) checkFirewall(context.Context) []Finding {
 	conn, err := nftables.New()
-	if err != nil || !h.File.Listen.IsValid() {
+	if err != nil || len(h.File.Listen) == 0 {
 		return nil
 	}
 	return droppedPackets(conn, h.packets())
@@ -93,19 +93,20 @@ func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
 // packets returns the packets that other nodes and routers send to this one.
 func (h Host) packets() []packet {
 	const protocolVRRP = 112
-	fromNodes := func(what string, protocol byte, port int) packet {
-		return packet{
-			what:     fmt.Sprintf("%s port %d from other nodes", what, port),
-			protocol: protocol,
-			port:     uint16(port),
-			ipv6:     h.File.Listen.Is6(),
-			link:     linkOf(h.File.Listen),
+	var all []packet
+	for _, listen := range h.File.Listen {
+		fromNodes := func(what string, protocol byte, port int) packet {
+			p := packet{protocol: protocol, port: uint16(port), ipv6: listen.Is6(), link: linkOf(listen)}
+			p.what = fmt.Sprintf("%s port %d from other nodes", what, port)
+			if len(h.File.Listen) > 1 {
+				p.what += " at " + listen.String()
+			}
+			return p
 		}
-	}
-	all := []packet{
-		fromNodes("datagrams to UDP", unix.IPPROTO_UDP, h.File.GossipPort),
-		fromNodes("connections to TCP", unix.IPPROTO_TCP, h.File.GossipPort),
-		fromNodes("connections to TCP", unix.IPPROTO_TCP, h.File.ClusterPort),
+		all = append(all,
+			fromNodes("datagrams to UDP", unix.IPPROTO_UDP, h.File.GossipPort),
+			fromNodes("connections to TCP", unix.IPPROTO_TCP, h.File.GossipPort),
+			fromNodes("connections to TCP", unix.IPPROTO_TCP, h.File.ClusterPort))
 	}
 	if h.Spec == nil {
 		return all

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/cluster/core/mesh"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 )
@@ -26,7 +28,8 @@ const (
 type peer struct {
 	name         string
 	addr, gossip netip.AddrPort
-	isSilent     bool // the local daemon receives no datagrams from it, and no drill is the reason
+	from         netip.Addr // the address of this node that reaches them
+	isSilent     bool       // the local daemon receives no datagrams from it, and no drill is the reason
 }
 
 // others returns the other nodes of the cluster.
@@ -58,22 +61,41 @@ func checkAll[T any](items []T, check func(T) []Finding) (found []Finding) {
 	return found
 }
 
-// checkPeers connects to both TCP ports of every other node, from this node's own address, and tests the path MTU.
+// checkPeers connects to both TCP ports of every other node through each IP link, and tests the path MTU.
 func (h Host) checkPeers(ctx context.Context) []Finding {
-	if !h.File.Listen.IsValid() {
-		return nil
+	var ends []peer
+	for _, n := range h.others() {
+		ends = append(ends, h.linksTo(n)...)
 	}
-	link := linkOf(h.File.Listen)
-	return checkAll(h.others(), func(n peer) []Finding {
+	return checkAll(ends, func(n peer) []Finding {
 		found := append(h.dial(ctx, n, n.addr), h.dial(ctx, n, n.gossip)...)
 		if len(found) == 0 && n.isSilent {
 			found = append(found, missingDatagrams(n))
 		}
-		if link != nil && n.addr.Addr().Is4() {
+		if link := linkOf(n.from); link != nil && n.addr.Addr().Is4() {
 			found = append(found, checkMTU(ctx, n, link)...)
 		}
 		return found
 	})
+}
+
+// linksTo returns a peer once for each IP link to it, with the addresses of that link.
+func (h Host) linksTo(n peer) (ends []peer) {
+	for _, l := range h.Status.Links {
+		from, _ := netip.ParseAddr(l.Local) // The ends of a frame link are no IP addresses.
+		to, _ := netip.ParseAddr(l.Remote)
+		if l.Peer == n.name && from.IsValid() && to.IsValid() {
+			ends = append(ends, peer{
+				name: n.name, from: from, addr: netip.AddrPortFrom(to, n.addr.Port()), gossip: netip.AddrPortFrom(to, n.gossip.Port()),
+				isSilent: n.isSilent || (!l.Up && h.Status.Conditions.Has(condition.LinkDown, h.Status.Node)),
+			})
+		}
+	}
+	if len(ends) == 0 && len(h.File.Listen) > 0 {
+		n.from = mesh.SourceFor(platform.HostNetwork(slog.New(slog.DiscardHandler)), h.File.Listen, n.addr.Addr())
+		ends = append(ends, n)
+	}
+	return ends
 }
 
 // missingDatagrams returns the finding for a peer that accepts connections, but is silent over UDP. The kernel accepts
@@ -91,7 +113,7 @@ func missingDatagrams(n peer) Finding {
 
 // dial reports a port of a peer that does not accept connections.
 func (h Host) dial(ctx context.Context, n peer, addr netip.AddrPort) []Finding {
-	d := net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: h.File.Listen.AsSlice()}}
+	d := net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: n.from.AsSlice()}}
 	conn, err := d.DialContext(ctx, "tcp", addr.String())
 	if err == nil {
 		conn.Close()
@@ -104,7 +126,8 @@ func (h Host) dial(ctx context.Context, n peer, addr netip.AddrPort) []Finding {
 			n.name, addr)
 		f.Remedy = "on " + n.name + ": systemctl start vipd; vipctl doctor"
 	case os.IsTimeout(err), errors.Is(err, syscall.EHOSTUNREACH):
-		f.Text = fmt.Sprintf("%s cannot be reached at %s: it is down, or a firewall drops the packets", n.name, addr)
+		f.Text = fmt.Sprintf("%s cannot be reached at %s: it is down, or a firewall drops the packets, "+
+			"or the link to that address has failed", n.name, addr)
 		f.Remedy = fmt.Sprintf("run vipctl doctor on %s to check its firewall; firewalls between the hosts must "+
 			"allow TCP and UDP port %d and TCP port %d", n.name, n.gossip.Port(), n.addr.Port())
 	default:

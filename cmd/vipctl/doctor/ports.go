@@ -17,7 +17,7 @@ import (
 
 // checkPorts reports the ports that the daemon would be unable to bind when it becomes a member or starts.
 func (h Host) checkPorts(context.Context) (found []Finding) {
-	if !h.File.Listen.IsValid() || h.mayHaveBoundPorts() {
+	if h.mayHaveBoundPorts() {
 		return nil
 	}
 	network := platform.HostNetwork(slog.New(slog.DiscardHandler))
@@ -30,36 +30,44 @@ func (h Host) checkPorts(context.Context) (found []Finding) {
 }
 
 // checkListen reports a listen address that other hosts cannot reach, or that the host does not have. A daemon that runs
-// reports the latter itself.
-func (h Host) checkListen(context.Context) []Finding {
-	if h.File.Listen.IsLoopback() && h.File.Advertise == "" {
-		return []Finding{{
-			Severity: Note,
+// reports the lack of its only address itself.
+func (h Host) checkListen(context.Context) (found []Finding) {
+	for _, ip := range h.File.Listen {
+		if ip.IsLoopback() && h.File.Advertise == "" {
+			return []Finding{{
+				Severity: Note,
+				About:    "node file",
+				Text:     fmt.Sprintf("other hosts cannot reach this node at %s (listen)", ip),
+				Remedy:   "before another host joins, set `listen` in the node file to an address on the cluster's network",
+			}}
+		}
+		isOnly := len(h.File.Listen) == 1
+		if has, err := vip.HasAddress(ip); has || err != nil || (isOnly && h.Status != nil) {
+			continue
+		}
+		effect := "its link is down"
+		if isOnly {
+			effect = "vipd would wait for it"
+		}
+		found = append(found, Finding{
+			Severity: Problem,
 			About:    "node file",
-			Text:     fmt.Sprintf("other hosts cannot reach this node at %s (listen)", h.File.Listen),
-			Remedy:   "before another host joins, set `listen` in the node file to an address on the cluster's network",
-		}}
+			Text:     fmt.Sprintf("no interface has the address %s (listen), so %s", ip, effect),
+			Remedy:   "bring up the interface that has it, or set `listen` in the node file to an address of this host",
+		})
 	}
-	if !h.File.Listen.IsValid() || h.Status != nil {
-		return nil
-	}
-	if has, err := vip.HasAddress(h.File.Listen); has || err != nil {
-		return nil
-	}
-	return []Finding{{
-		Severity: Problem,
-		About:    "node file",
-		Text:     fmt.Sprintf("no interface has the address %s (listen), so vipd would wait for it", h.File.Listen),
-		Remedy:   "bring up the interface that has it, or set `listen` in the node file to an address of this host",
-	}}
+	return found
 }
 
 // checkDefaultListen names the default of `listen` on a host with several networks. Until the node has a peer, no
 // check can tell whether that is the right address.
 func (h Host) checkDefaultListen(context.Context) []Finding {
-	link := linkOf(h.File.Listen)
 	hasNoPeer := h.Status != nil && len(h.others()) == 0
-	if !h.listensByDefault || link == nil || h.File.Advertise != "" || !hasNoPeer {
+	if !h.listensByDefault || len(h.File.Listen) == 0 || h.File.Advertise != "" || !hasNoPeer {
+		return nil
+	}
+	link := linkOf(h.File.Listen[0])
+	if link == nil {
 		return nil
 	}
 	others := networksBesides(link)
@@ -70,7 +78,7 @@ func (h Host) checkDefaultListen(context.Context) []Finding {
 		Severity: Note,
 		About:    "node file",
 		Text: fmt.Sprintf("`listen` defaults to %s on %s, where the default route is, but the host also has addresses on %s",
-			h.File.Listen, link.Name, strings.Join(others, ", ")),
+			h.File.Listen[0], link.Name, strings.Join(others, ", ")),
 		Remedy: "if the other hosts cannot reach that address, set `listen` in the node file and restart vipd",
 	}}
 }

@@ -17,7 +17,7 @@ func TestListenAddress(t *testing.T) {
 		{"203.0.113.99", "", []Severity{Problem}},
 	} {
 		var h Host
-		h.File.Listen = netip.MustParseAddr(c.listen)
+		h.File.Listen = []netip.Addr{netip.MustParseAddr(c.listen)}
 		h.File.Advertise = c.advertise
 		var got []Severity
 		for _, finding := range h.checkListen(t.Context()) {

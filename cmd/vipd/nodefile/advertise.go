@@ -26,7 +26,7 @@ const maxAdvertisedPort = 65534
 // splitAdvertised splits HOST[:PORT]. The port is 0 if the text has none.
 func splitAdvertised(text string) (host string, port int, err error) {
 	if ip, err := netip.ParseAddr(text); err == nil {
-		return text, 0, checkListen(ip)
+		return text, 0, checkUnicast(ip)
 	}
 	invalid := spec.Problem{
 		Text:   fmt.Sprintf("%q is not a valid HOST or HOST:PORT", spec.Short(text)),
@@ -43,7 +43,7 @@ func splitAdvertised(text string) (host string, port int, err error) {
 		}
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		return host, port, checkListen(ip)
+		return host, port, checkUnicast(ip)
 	}
 	if host == "" || strings.ContainsAny(host, "/[] ") {
 		return "", 0, invalid

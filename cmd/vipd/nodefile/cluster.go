@@ -44,7 +44,7 @@ func (c Cluster) check(doc *spec.Document) {
 		ip, err := netip.ParseAddr(member)
 		switch {
 		case err == nil:
-			doc.AddError(key, checkListen(ip))
+			doc.AddError(key, checkUnicast(ip))
 		case !strings.Contains(member, ".") || strings.ContainsAny(member, ":/ "):
 			doc.Add(key, fmt.Sprintf("%q is not an IP address or a DNS name", spec.Short(member)),
 				"write it as 10.9.0.1, 2001:db8::1 or vipd.example.com, without a port")

@@ -24,9 +24,9 @@ const DefaultPath = "/etc/vipd/vipd.yaml"
 type File struct {
 	// Node is the node's name. If it is empty, Resolve derives it from the host name.
 	Node string `yaml:"node"`
-	// Listen is the address for cluster traffic. The zero value follows the source address of the default route.
-	Listen netip.Addr `yaml:"listen"`
-	// Advertise is the HOST or HOST:PORT at which other nodes reach the gossip port. Empty means Listen.
+	// Listen has the addresses for cluster traffic. Without any, the node follows the source address of the default route.
+	Listen []netip.Addr `yaml:"listen"`
+	// Advertise is the HOST or HOST:PORT at which other nodes reach the gossip port. Empty means the first of Listen.
 	Advertise   string `yaml:"advertise"`
 	GossipPort  int    `yaml:"gossip_port"`  // UDP and TCP, for memberlist and lease renewals
 	ClusterPort int    `yaml:"cluster_port"` // TCP, for Raft and RPCs

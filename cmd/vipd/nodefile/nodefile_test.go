@@ -1,6 +1,7 @@
 package nodefile
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -39,7 +40,7 @@ log: {level: debug, format: json}
 		t.Fatal(err)
 	}
 	want := File{
-		Node: "db-1.example", Listen: netip.MustParseAddr("2001:db8::1"), GossipPort: 1, ClusterPort: 65535,
+		Node: "db-1.example", Listen: []netip.Addr{netip.MustParseAddr("2001:db8::1")}, GossipPort: 1, ClusterPort: 65535,
 		DataDir: "/srv/vipd", Socket: "/tmp/s", SocketOwner: "www-data", SocketGroup: "33", SocketMode: "0666",
 		CommandGroup: "adm", Fence: FenceNone,
 		ScriptDirs: []string{"/srv/checks", "/usr/lib/checks"}, ScriptUser: "nobody",
@@ -121,6 +122,15 @@ func TestParseRejectsInvalidFiles(t *testing.T) {
 		{
 			"listen mapped", "listen: ::ffff:10.0.0.1",
 			"f:1: listen: other nodes cannot reach a host at ::ffff:10.0.0.1: " + listenRemedy,
+		},
+		{"listen twice", "listen: [10.0.0.1, 10.0.0.1]", "f:1: listen: has 10.0.0.1 twice: list each address once"},
+		{
+			"listen on loopback too", "listen: [10.0.0.1, 127.0.0.1]",
+			"f:1: listen: has a loopback address beside others: remove it, because other nodes cannot reach it",
+		},
+		{
+			"listen on too many", "listen: [" + strings.Repeat("10.0.0.1, ", 9) + "]",
+			"f:1: listen: has 9 addresses: use at most 8",
 		},
 		{"port 0", "gossip_port: 0", "f:1: gossip_port: 0 is out of range: use 1 to 65535"},
 		{"port too high", "cluster_port: 65536", "f:1: cluster_port: 65536 is out of range: use 1 to 65535"},
@@ -280,7 +290,7 @@ func TestReferenceExplainsEveryKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f.Node != "node1" || f.Listen.String() != "10.9.0.1" || len(f.Bonds) != 5 {
+	if f.Node != "node1" || fmt.Sprint(f.Listen) != "[10.9.0.1]" || len(f.Bonds) != 5 {
 		t.Errorf("examples read as %+v", f)
 	}
 }

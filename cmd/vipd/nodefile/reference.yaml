@@ -10,9 +10,10 @@
 # digits, `-` and `.`. Default: the host name, up to the first dot.
 #node: node1
 
-# The IPv4 or IPv6 address for cluster traffic, without a port. It must be one of the host's own addresses, never a
-# virtual IP. If the host has several networks, choose the most reliable one, ideally a bond. While the host does not
-# have the address, the daemon waits for it.
+# The IPv4 or IPv6 address for cluster traffic, without a port, or a list of up to 8, as in [10.9.0.1, 192.168.99.1].
+# They must be the host's own addresses, never virtual IPs. Each is a link, and the nodes use all links that work. A link
+# may connect only some nodes, such as a cable between two hosts. `status`, `advertise` and `cluster.members` name a node by
+# its first address. While the host has none of the addresses, the daemon waits.
 # Default: the source address of the default route, preferring IPv4. A member keeps that address as long as the host
 # has it, and then moves to the new one, as after a DHCP change.
 #listen: 10.9.0.1
@@ -21,7 +22,7 @@
 # published ports. Forward PORT to gossip_port, and PORT + 1 to cluster_port. If you have changed those two ports, keep
 # the same distance between the external ones. HOST may be a dynamic DNS name, which this node resolves once a minute,
 # and every second while it has no quorum.
-# Default: the value of `listen`.
+# Default: the first address of `listen`.
 #advertise: nas.example.net
 
 # The UDP and TCP port for gossip and lease renewals. Allow it between all nodes, in both directions.

@@ -64,6 +64,12 @@ func settings(path string, v reflect.Value) (lines []string) {
 	switch {
 	case v.Kind() == reflect.Pointer && !v.IsNil():
 		return settings(path, v.Elem())
+	case rules[path].TakesOne && v.Kind() == reflect.Slice && v.Len() <= 1: // Such a list means what its one value does.
+		one := reflect.Zero(v.Type().Elem())
+		if v.Len() == 1 {
+			one = v.Index(0)
+		}
+		return settings(path, one)
 	case v.Kind() == reflect.Struct && !isText:
 		for field, value := range v.Fields() {
 			if key, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); key != "" {

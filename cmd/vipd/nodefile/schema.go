@@ -3,9 +3,11 @@ package nodefile
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
+	"vipd/cluster/core/link"
 	"vipd/cluster/spec"
 )
 
@@ -41,6 +43,7 @@ const maxSocketPath = 107
 // rules holds the limits and the default of each key.
 var rules = spec.Rules{
 	"node":                     spec.NodeName,
+	"listen":                   {TakesOne: true},
 	"gossip_port":              portRange.WithDefault(7956),
 	"cluster_port":             portRange.WithDefault(7957),
 	"data_dir":                 {Default: defaultDataDir},
@@ -66,9 +69,7 @@ var rules = spec.Rules{
 // check validates each value, and the constraints between them.
 func (f *File) check(doc *spec.Document) {
 	rules.Check(doc, f)
-	if f.Listen.IsValid() {
-		doc.AddError("listen", checkListen(f.Listen))
-	}
+	f.checkListen(doc)
 	if f.Advertise != "" {
 		_, _, err := splitAdvertised(f.Advertise)
 		doc.AddError("advertise", err)
@@ -107,8 +108,26 @@ func (f *File) check(doc *spec.Document) {
 	f.checkBonds(doc)
 }
 
-// checkListen returns a Problem if peers cannot reach a node at ip.
-func checkListen(ip netip.Addr) error {
+func (f *File) checkListen(doc *spec.Document) {
+	if len(f.Listen) > link.MaxAddresses {
+		doc.Add("listen", fmt.Sprintf("has %d addresses", len(f.Listen)), fmt.Sprintf("use at most %d", link.MaxAddresses))
+		return
+	}
+	for i, ip := range f.Listen {
+		switch {
+		case !ip.IsValid(): // The decoder has reported that.
+		case slices.Index(f.Listen, ip) < i:
+			doc.Add("listen", fmt.Sprintf("has %s twice", ip), "list each address once")
+		case ip.IsLoopback() != f.Listen[0].IsLoopback() && f.Listen[0].IsValid():
+			doc.Add("listen", "has a loopback address beside others", "remove it, because other nodes cannot reach it")
+		default:
+			doc.AddError("listen", checkUnicast(ip))
+		}
+	}
+}
+
+// checkUnicast returns a Problem if peers cannot reach a node at ip.
+func checkUnicast(ip netip.Addr) error {
 	linkLocalIPv4 := ip.Is4() && ip.IsLinkLocalUnicast() // A link-local IPv6 address would need a zone.
 	if !ip.Is4In6() && (ip.IsGlobalUnicast() || ip.IsLoopback() || linkLocalIPv4) {
 		return nil

@@ -20,6 +20,7 @@ const (
 	shownProblems  = 8
 	shownGroups    = 50
 	shownChecks    = 50
+	shownLinks     = 20
 	shownAddresses = 3 // of a group
 )
 
@@ -80,6 +81,7 @@ func (p statusPage) content() g.Node {
 		g.If(hasGroups, p.groupSection(dimmed)),
 		g.If(len(p.Checks) > 0, p.checkSection(dimmed)),
 		g.If(len(p.Nodes) > 0, p.nodeSection(dimmed)),
+		g.If(len(p.Links) > 0, p.linkSection(g.If(p.Err != nil, h.Class("old")))),
 	}
 }
 
@@ -218,6 +220,30 @@ func (p statusPage) nodeRow(n api.NodeStatus) g.Node {
 		cell("Groups", g.Textf("%d", len(n.Groups))),
 		cell("Address", g.Text(n.Address)),
 		cell("Version", g.Text(cmp.Or(n.Version, "–"))))
+}
+
+// linkSection has a row for each link of the local node, those that are down first.
+func (p statusPage) linkSection(class g.Node) g.Node {
+	byState := func(a, b api.LinkStatus) int { return strings.Compare(a.State(), b.State()) }
+	first, rest := cut(slices.SortedStableFunc(slices.Values(p.Links), byState), shownLinks)
+	headings := []string{"To", "State", "Interface", "Local end", "Remote end", "Carries"}
+	return section("links", "Links of "+p.Node, class,
+		table(headings, g.Map(first, p.linkRow)),
+		g.If(len(rest) > 0, folded(fmt.Sprint(len(rest), " more links"), h.ID("more-links"), table(nil, g.Map(rest, p.linkRow)))))
+}
+
+func (p statusPage) linkRow(l api.LinkStatus) g.Node {
+	state := g.Text(l.State())
+	if !l.Up {
+		state = bad(l.State())
+	}
+	return h.Tr(
+		h.Th(h.Scope("row"), p.nodeName(l.Peer)),
+		cell("State", state),
+		cell("Interface", g.Text(cmp.Or(l.Interface, "–"))),
+		cell("Local end", g.Text(l.Local)),
+		cell("Remote end", g.Text(l.Remote)),
+		cell("Carries", g.Text(l.Carries())))
 }
 
 // nodeName returns a node's name with its colour and number in the timeline.

@@ -1,0 +1,44 @@
+package world
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+)
+
+// Each event names its row of the table. This file has every case in which a trial counts another row, or more than one.
+
+// rows returns the rows whose sum a trial may cost the groups that it touches.
+func (tr trial) rows() (rows []row) {
+	for i, s := range tr.strikes {
+		rows = append(rows, tr.rowOf(i))
+		// Nothing but the group itself can test a port that drops it, or a service that works nowhere.
+		if s.row == filteredPort || (s.row == failedCheck && s.hits == everyone && tr.setup.uses("about: service")) {
+			rows = append(rows, slices.Repeat([]row{s.row}, tr.retests(i))...)
+		}
+	}
+	return rows
+}
+
+// rowOf returns what kind of event a strike is in this trial.
+func (tr trial) rowOf(strike int) row {
+	s, isPair := tr.strikes[strike], len(tr.strikes) > 1
+	switch {
+	case s.name == fullDisk.name && (isPair || tr.setup.Hosts == 2 || tr.setup.uses("about: role")):
+		return comeback // No other host may be able to serve while the daemon restarts.
+	case s.name == pathCut.name && strike == 0 && s.lasts < time.Second:
+		return failover // Nobody can know of the cut when the next event hits, so a handover may count on the path.
+	case s.row == failover && tr.setup.uses(fallsBack):
+		return fallback // One failure costs two hosts their quorum.
+	}
+	return s.row
+}
+
+// retests returns how often vipd may test the victim of a strike again, by giving it the group, before the strike is repaired.
+func (tr trial) retests(strike int) int {
+	lasts := time.Duration(len(tr.strikes)-1-strike) * recoveryTime
+	for _, s := range tr.strikes[strike:] {
+		lasts += s.lasts
+	}
+	return bits.Len(uint(lasts/damping+1)) - 1 // The wait doubles each time.
+}
