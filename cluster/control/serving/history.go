@@ -64,7 +64,7 @@ func yieldReasons(cluster health.Cluster, groups map[string]*state.Group) func(g
 // noteReleases records the groups that worked on this node until this step. served has those that stay.
 func (r *Reconciler) noteReleases(o observation, served []state.Holding) {
 	loss := r.opts.LastLoss()
-	wasStalled := loss.Until == 0 && loss.Why.Cause == state.DaemonStalled
+	wasStalled := loss.Until == 0 && loss.Why.Cause == state.DaemonStalled && !r.Active().WithoutLease
 	if wasStalled || (o.leaseAcquiredAt.After(o.now) && o.fallback == nil) {
 		return // The fence closed some time ago.
 	}
