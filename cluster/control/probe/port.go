@@ -50,6 +50,7 @@ type port struct {
 	strikes      int       // consecutive steps with evidence against the port
 	suspectSince time.Time // when that evidence began
 	isolated     bool      // stays set until there is evidence that the port works
+	isUnsteady   bool      // the port has been isolated, and its hellos have not been complete since
 
 	suspicion   int // from 0 to badCableThreshold
 	hasBadCable bool
@@ -102,6 +103,7 @@ func (p *port) beginTie(now time.Time, purpose purpose) {
 func (p *port) recordArrivals() {
 	p.arrivals = append(p.arrivals[max(len(p.arrivals)+1-lossWindows*lossWindow, 0):], p.sinceBeat)
 	p.sinceBeat = nil
+	p.isUnsteady = p.isolated || (p.isUnsteady && slices.Contains(slices.Collect(maps.Values(p.lossy(p.peers))), true))
 }
 
 // hearsSomePeer reports whether any hello has arrived within helloTimeout.
@@ -184,6 +186,6 @@ func (p *port) strike(since time.Time, confirmation time.Duration) {
 	// The steps are not exactly doubtInterval apart.
 	if !p.isolated && p.strikes >= isolationThreshold && time.Since(p.suspectSince) > confirmation-doubtInterval/2 {
 		p.workedAt = p.failedAt()
-		p.isolated = true
+		p.isolated, p.isUnsteady = true, true
 	}
 }

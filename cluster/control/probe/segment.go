@@ -93,6 +93,8 @@ type SegmentStatus struct {
 	LosesFrames []string
 	// BadCables lists the interfaces on which this node keeps losing frames while its peers lose none, sorted.
 	BadCables []string
+	// Unsteady lists the interfaces that have been isolated, and may merely be between two bursts of loss, sorted.
+	Unsteady []string
 	// NeighborTests has an entry while a tie is being broken.
 	NeighborTests map[string]health.NeighborTest
 	// IsolatedSince has an entry while this node is isolated: the last time at which the interface is known to have
@@ -404,8 +406,11 @@ func (s *Segment) publish(cluster health.Cluster) {
 		}
 		if p.isolated {
 			status.IsolatedSince[iface] = p.workedAt
+		} else if p.isUnsteady {
+			status.Unsteady = append(status.Unsteady, iface)
 		}
 	}
+	slices.Sort(status.Unsteady)
 	slices.Sort(status.LosesFrames)
 	slices.Sort(status.BadCables)
 	s.mu.Lock()
