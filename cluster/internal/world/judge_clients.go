@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -21,6 +22,9 @@ type client struct {
 	hadTwoHolders bool
 	// disturbedAt is when the host that had the address was last unable to serve it well. It is zero if it never was.
 	disturbedAt time.Time
+	// lossyFrom and lossyUntil span the time in which the holder's cable lost frames. A client then has outages that the world
+	// does not know, because only probes send frames.
+	lossyFrom, lossyUntil time.Time
 
 	observedAt time.Time
 	isDown     bool
@@ -110,6 +114,9 @@ func (c *client) observe(w *World) {
 	g := c.orderedGroup(w)
 	if g == nil || c.isHolderDisturbed(w, g) {
 		c.disturbedAt = now
+	}
+	if g != nil && c.holder().lossFor(g) > unnoticeableLoss {
+		c.lossyFrom, c.lossyUntil = cmp.Or(c.lossyFrom, now), now
 	}
 	holder := c.followHolder(w, g)
 	wasDown := c.isDown

@@ -196,7 +196,8 @@ func (c *client) compare(history overview.GroupHistory) (complaints []string) {
 				hasHappened = true
 			}
 		}
-		if !hasHappened || r.Duration() > overlap+historyResolution {
+		isLoss := r.To.After(c.lossyFrom) && r.From.Before(c.lossyUntil) && r.Duration() < c.lossyUntil.Sub(c.lossyFrom)
+		if !isLoss && (!hasHappened || r.Duration() > overlap+historyResolution) {
 			complaints = append(complaints, fmt.Sprintf("%s was down for %v, but the history has %v", c, overlap, r.Duration()))
 		}
 	}
