@@ -20,11 +20,15 @@ const maxFrameLinks = 3
 // on the cluster's network. They follow the hellos, so a node that has to stay quiet has none.
 type frameLinks struct {
 	interfaces map[string]bool // see [health.Report.Frames]
-	neighbors  []link.Neighbor
+	// receiving also has the interfaces without hellos on which the node needs frames. A daemon that starts sends no hellos before
+	// it has a peer's report, and that report may have no other way.
+	receiving []string
+	neighbors []link.Neighbor
 }
 
 func (f frameLinks) equal(other frameLinks) bool {
-	return maps.Equal(f.interfaces, other.interfaces) && slices.Equal(f.neighbors, other.neighbors)
+	return maps.Equal(f.interfaces, other.interfaces) && slices.Equal(f.receiving, other.receiving) &&
+		slices.Equal(f.neighbors, other.neighbors)
 }
 
 // chooseFrameLinks returns the frame links of a node that listens on the given addresses. Two hosts need one on each network that
@@ -36,9 +40,7 @@ func chooseFrameLinks(cluster health.Cluster, listen []netip.Addr, ports map[str
 		if !hasLocalGroup(cluster.State, iface) {
 			continue
 		}
-		isNeeded := !slices.ContainsFunc(cluster.Own().Networks[iface], func(network netip.Prefix) bool {
-			return slices.ContainsFunc(listen, network.Contains)
-		})
+		isNeeded := needsFrames(cluster, listen, iface)
 		if isNeeded {
 			chosen.interfaces[iface] = true
 		}
@@ -56,7 +58,20 @@ func chooseFrameLinks(cluster health.Cluster, listen []netip.Addr, ports map[str
 	for _, peer := range slices.Sorted(maps.Keys(byPeer)) {
 		chosen.neighbors = append(chosen.neighbors, bestOf(byPeer[peer], ports)...)
 	}
+	for _, iface := range slices.Sorted(maps.Keys(cluster.Own().Interfaces)) {
+		_, isChosen := chosen.interfaces[iface]
+		if isChosen || (wantsHellos(cluster, iface) && hasLocalGroup(cluster.State, iface) && needsFrames(cluster, listen, iface)) {
+			chosen.receiving = append(chosen.receiving, iface)
+		}
+	}
 	return chosen
+}
+
+// needsFrames reports whether this node listens on no network of an interface.
+func needsFrames(cluster health.Cluster, listen []netip.Addr, iface string) bool {
+	return !slices.ContainsFunc(cluster.Own().Networks[iface], func(network netip.Prefix) bool {
+		return slices.ContainsFunc(listen, network.Contains)
+	})
 }
 
 // bestOf returns at most maxFrameLinks of the links to one peer. It prefers those on which the peer's hellos arrive in time.
@@ -87,7 +102,7 @@ func (s *Segment) updateFrameLinks(cluster health.Cluster) {
 	if chosen.equal(s.frames) && !s.framesFailed {
 		return
 	}
-	err := s.opts.UseFrames(slices.Sorted(maps.Keys(chosen.interfaces)), chosen.neighbors)
+	err := s.opts.UseFrames(chosen.receiving, chosen.neighbors)
 	if err != nil && !s.framesFailed {
 		s.opts.Log.Warn("cannot renew leases through a network of the virtual IPs", "error", err)
 	}

@@ -186,17 +186,13 @@ func (s *Segment) step(ctx context.Context, now time.Time, isBeat bool) {
 
 // updatePorts opens a port on each interface where this node should exchange hellos, and closes all others.
 func (s *Segment) updatePorts(now time.Time, cluster health.Cluster) {
-	own := cluster.Own()
-	wanted := func(iface string) bool {
-		return own.HasWorkingInterface(iface) && cluster.State.Catalog().Probed[iface] && cluster.SharesMAC(iface) == ""
-	}
 	for iface := range s.ports {
-		if !wanted(iface) {
+		if !wantsHellos(cluster, iface) {
 			s.closePort(iface)
 		}
 	}
-	for iface := range own.Interfaces {
-		if s.ports[iface] != nil || !wanted(iface) || !canDetectSharedMAC(cluster, iface) {
+	for iface := range cluster.Own().Interfaces {
+		if s.ports[iface] != nil || !wantsHellos(cluster, iface) || !canDetectSharedMAC(cluster, iface) {
 			continue
 		}
 		socket, err := s.opts.Kernel.OpenHelloSocket(iface)
@@ -206,6 +202,11 @@ func (s *Segment) updatePorts(now time.Time, cluster health.Cluster) {
 		}
 		s.ports[iface] = newPort(iface, socket, now)
 	}
+}
+
+// wantsHellos reports whether nothing that this node knows speaks against hellos on an interface.
+func wantsHellos(cluster health.Cluster, iface string) bool {
+	return cluster.Own().HasWorkingInterface(iface) && cluster.State.Catalog().Probed[iface] && cluster.SharesMAC(iface) == ""
 }
 
 // canDetectSharedMAC reports whether enough peers have reported on an interface to tell if this node shares its MAC address there.

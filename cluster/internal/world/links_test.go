@@ -179,3 +179,19 @@ func TestHistoryOfASilentCut(t *testing.T) {
 		}
 	})
 }
+
+// A daemon that starts has no report with the holder's MAC address, so the holder's frames have to find it.
+func TestRestartedHostIsReachedThroughFrames(t *testing.T) {
+	Play(t, withWitness(managementNetwork, web()), func(w *World) {
+		w.judgeOnlySafety()
+		w.Sleep(10 * time.Second)
+		holder := w.Holder("g1")
+		standby := w.Hosts(holder)[0]
+		w.PullCable(holder, managementNetwork)
+		w.Sleep(5 * time.Second)
+		standby.Stop()
+		w.Sleep(10 * time.Second)
+		standby.Start()
+		w.Within(5*time.Second, "the holder has its lease again", func() bool { return holder.Node().RunningMember().Lease.HasLease() })
+	})
+}
