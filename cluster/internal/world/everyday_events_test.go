@@ -18,6 +18,7 @@ type everydayEvent struct {
 	isCommand bool
 	// isCommon is set if `make test` plays the event in every setup.
 	isCommon bool
+	network  string // the one that the event affects, if any
 }
 
 // reach says whom an event can hit.
@@ -100,13 +101,13 @@ func (s everydaySetup) cableEvents(network string) []everydayEvent {
 	}
 	cable := func(name string, r row, fault func(*World, *Host, string) func()) everydayEvent {
 		begin := func(w *World, h *Host) func() { return fault(w, h, network) }
-		return everydayEvent{name: network + " " + name, row: r, begin: begin, hits: hits}
+		return everydayEvent{name: network + " " + name, row: r, begin: begin, hits: hits, network: network}
 	}
 	events := []everydayEvent{
 		cable("pulled", failover, (*World).PullCable),
 		cable("cut", silent, (*World).CutCable),
 		cable("cut outbound", silent, (*World).CutOutbound),
-		{name: network + " switch reboots", row: failover, hits: everyone, begin: func(w *World, _ *Host) func() {
+		{name: network + " switch reboots", row: failover, hits: everyone, network: network, begin: func(w *World, _ *Host) func() {
 			return w.RebootSwitch(network)
 		}},
 	}
@@ -114,7 +115,7 @@ func (s everydaySetup) cableEvents(network string) []everydayEvent {
 	events[1].isCommon = silent == deadPort
 	// A host of a pair that hears nothing, and has no link of its own, has to assume that its peer is dead, as with keepalived.
 	if s.Hosts > 2 || len(s.networks()) > 1 {
-		events = append(events, cable("cut inbound", silent, (*World).CutInbound))
+		events = append(events, cable(cutInbound, silent, (*World).CutInbound))
 	}
 	lossy := func(percent float64, r row) everydayEvent {
 		return cable(fmt.Sprintf("loses %.0f percent", percent), r, func(w *World, h *Host, network string) func() {
@@ -257,3 +258,5 @@ func upgrade(w *World, h *Host) (end func()) {
 	w.failFor(2*time.Second, stop, h)
 	return nothing
 }
+
+const cutInbound = "cut inbound"

@@ -30,6 +30,8 @@ func (tr trial) rowOf(strike int) row {
 		return failover // Nobody can know of the cut when the next event hits, so a handover may count on the path.
 	case s.row == failover && tr.setup.uses(fallsBack):
 		return fallback // One failure costs two hosts their quorum.
+	case s.row == deadPort && isPair && tr.setup.losesBothLinks(tr.strikes[0], tr.strikes[1]):
+		return fallback // The probes need a link to compare their results.
 	}
 	return s.row
 }
@@ -41,4 +43,9 @@ func (tr trial) retests(strike int) int {
 		lasts += s.lasts
 	}
 	return bits.Len(uint(lasts/damping+1)) - 1 // The wait doubles each time.
+}
+
+// losesBothLinks reports whether two strikes hit both networks of a pair that then has only VRRP left.
+func (s everydaySetup) losesBothLinks(first, second strike) bool {
+	return s.Hosts == 2 && s.uses(fallsBack) && first.network != "" && second.network != "" && first.network != second.network
 }

@@ -93,7 +93,11 @@ func playPairs(t *testing.T, seeds []uint64) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		setup := draw(random, everydaySetups)
 		first := draw(random, setup.strikes())
-		second := draw(random, slices.DeleteFunc(setup.strikes(), first.rulesOut))
+		second := draw(random, slices.DeleteFunc(setup.strikes(), func(next strike) bool {
+			// As in a pair with one link, a host that hears nothing at all has to assume that its peer is dead.
+			isDeaf := strings.HasSuffix(first.name, cutInbound) || strings.HasSuffix(next.name, cutInbound)
+			return first.rulesOut(next) || (isDeaf && setup.losesBothLinks(first, next))
+		}))
 		first.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, first.lasts})
 		second.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, second.lasts, time.Minute})
 		trial{setup, []strike{first, second}}.play(t, seed)
