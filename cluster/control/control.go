@@ -175,15 +175,16 @@ func (c *Control) addHealth() {
 		Node: self.Node, Replica: c.core.Raft, PathTo: o.Kernel.PathTo, OnChange: outdated,
 	})
 	c.segmentProbe = probe.NewSegment(probe.SegmentOptions{
-		Node:      self.Node,
-		ClusterID: c.core.ClusterID,
-		Log:       o.Log,
-		Health:    c.Health,
-		Kernel:    o.Kernel,
-		Links:     o.Links,
-		Listen:    c.core.Listen,
-		UseFrames: c.core.Network.UseFrames,
-		OnChange:  outdated,
+		Node:          self.Node,
+		ClusterID:     c.core.ClusterID,
+		Log:           o.Log,
+		Health:        c.Health,
+		Kernel:        o.Kernel,
+		Links:         o.Links,
+		Listen:        c.core.Listen,
+		LosesRenewals: c.udpProbe.LosesFromAll,
+		UseFrames:     c.core.Network.UseFrames,
+		OnChange:      outdated,
 	})
 	c.vipProbe = probe.NewVIP(probe.VIPOptions{
 		Node:     self.Node,

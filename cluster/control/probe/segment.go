@@ -52,6 +52,8 @@ type SegmentOptions struct {
 	Kernel    SegmentKernel
 	Links     Links
 	Listen    []netip.Addr // the addresses on which this node listens
+	// LosesRenewals is [UDP.LosesFromAll].
+	LosesRenewals func() bool
 	// UseFrames gives the core its frame links.
 	UseFrames func(interfaces []string, neighbors []link.Neighbor) error
 	// OnChange is called when the result of Segment.Status has changed. It must not block.
@@ -292,7 +294,8 @@ func (s *Segment) receiveHellos(now time.Time, cluster health.Cluster, p *port, 
 	p.sinceBeat = append(p.sinceBeat, senders...)
 	if isBeat {
 		p.recordArrivals()
-		p.weighCable(cluster.LosesFramesAlone(p.iface, p.peers))
+		carriesRenewals := !needsFrames(cluster, s.opts.Listen, p.iface)
+		p.weighCable(cluster.LosesFramesAlone(p.iface, p.peers) || (len(p.peers) < 2 && carriesRenewals && s.opts.LosesRenewals()))
 	}
 }
 

@@ -31,13 +31,16 @@ type UDP struct {
 	mu            sync.Mutex
 	lastReceived  map[string]uptime.Instant // by peer
 	expectedSince map[string]uptime.Instant // by peer
+	gaps          map[string]renewalGaps    // by peer
 	evaluatedAt   uptime.Instant
 	unreachable   []string // sorted
 }
 
 // NewUDP returns a UDP probe. The caller passes all received messages to Receive.
 func NewUDP(opts UDPOptions) *UDP {
-	return &UDP{opts: opts, lastReceived: map[string]uptime.Instant{}, expectedSince: map[string]uptime.Instant{}}
+	return &UDP{
+		opts: opts, lastReceived: map[string]uptime.Instant{}, expectedSince: map[string]uptime.Instant{}, gaps: map[string]renewalGaps{},
+	}
 }
 
 // Unreachable returns the live peers from which no datagram has arrived for [health.UDPTimeout], sorted.
@@ -77,6 +80,9 @@ func (p *UDP) update(view *state.State, now uptime.Instant, messages []wire.Mess
 	defer p.mu.Unlock()
 	for _, m := range messages {
 		p.lastReceived[p.sender(view, m)] = now
+		if renewal, ok := m.(wire.Renewal); ok {
+			p.recordRenewal(view, renewal.Node, now)
+		}
 	}
 
 	timeout := health.UDPTimeout(view)
