@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"errors"
 	"net"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
 )
 
 // peerWriteTimeout is added to the deadline of every call, because the peer writes to its disk before it responds.
@@ -82,7 +82,9 @@ func (d *dialer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Con
 	process := d.process(node, "")
 	ctx, cancel := context.WithTimeout(process.ctx, timeout)
 	defer cancel()
-	conn, err := d.dialAny(ctx, node, d.addressesOf(node, configured))
+	conn, err := loop.FirstConn(ctx, d.addressesOf(node, configured), 0, func(ctx context.Context, address string) (net.Conn, error) {
+		return d.Stream.Dial(ctx, node, address)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -100,36 +102,6 @@ func (d *dialer) addressesOf(node, configured string) []string {
 	}
 	slices.Sort(addresses)
 	return slices.DeleteFunc(slices.Compact(addresses), func(address string) bool { return address == "" })
-}
-
-// dialAny dials all addresses in parallel and returns the first connection. The others are closed when ctx ends.
-func (d *dialer) dialAny(ctx context.Context, node string, addresses []string) (net.Conn, error) {
-	connected := make(chan net.Conn)
-	failed := make(chan error, len(addresses))
-	for _, address := range addresses {
-		go func() {
-			conn, err := d.Stream.Dial(ctx, node, address)
-			if err != nil {
-				failed <- err
-				return
-			}
-			select {
-			case connected <- conn:
-			case <-ctx.Done():
-				failed <- errors.Join(ctx.Err(), conn.Close())
-			}
-		}()
-	}
-	var errs []error
-	for range addresses {
-		select {
-		case conn := <-connected:
-			return conn, nil
-		case err := <-failed:
-			errs = append(errs, err)
-		}
-	}
-	return nil, errors.Join(errs...)
 }
 
 // peerConn is an outgoing connection whose deadlines allow for the peer's disk.

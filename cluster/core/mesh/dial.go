@@ -2,7 +2,6 @@ package mesh
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/netip"
 	"slices"
@@ -12,7 +11,7 @@ import (
 	"vipd/cluster/loop"
 )
 
-// headStart is how long a connection may take before the next link is tried as well, as in RFC 8305.
+// headStart is how long a connection may take before the next link is tried as well.
 const headStart = 100 * time.Millisecond
 
 // Dial connects to a port of a node through the best link that works. The connection is closed if that link fails while another
@@ -22,44 +21,7 @@ func (l *Links) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	choices := l.choices(to)
-	if len(choices) == 1 {
-		return l.dial(ctx, choices[0])
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	connected := make(chan net.Conn)
-	failed := make(chan error, len(choices))
-	attempt := func(choice link.Choice) {
-		conn, err := l.dial(ctx, choice)
-		if err != nil {
-			failed <- err
-			return
-		}
-		select {
-		case connected <- conn:
-		case <-ctx.Done():
-			failed <- errors.Join(ctx.Err(), conn.Close())
-		}
-	}
-
-	var errs []error
-	for started := 0; len(errs) < len(choices); {
-		var next <-chan time.Time
-		if started < len(choices) {
-			go attempt(choices[started])
-			started++
-			next = time.After(headStart)
-		}
-		select {
-		case conn := <-connected:
-			return conn, nil
-		case err := <-failed:
-			errs = append(errs, err)
-		case <-next:
-		}
-	}
-	return nil, errors.Join(errs...)
+	return loop.FirstConn(ctx, l.choices(to), headStart, l.dial)
 }
 
 func (l *Links) dial(ctx context.Context, choice link.Choice) (net.Conn, error) {
