@@ -7,6 +7,7 @@ import (
 
 	"vipd/cluster/condition"
 	"vipd/cluster/control/health"
+	"vipd/cluster/core/link"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 )
@@ -104,6 +105,25 @@ func TestHostWhereASetFailedIsNoStandby(t *testing.T) {
 				clustertest.Diff(t, "standbys of "+g.Name, tt.standbys, g.Standbys)
 			}
 			clustertest.Diff(t, "nodes that can fail", tt.standbys, status.FaultTolerance.Nodes)
+		})
+	}
+}
+
+// A dead frame link may be the fault of either end, so it takes the reports of both to blame the link.
+func TestDeadFrameLink(t *testing.T) {
+	for name, tt := range map[string]struct {
+		fault func(*fixture)
+		want  []string
+	}{
+		"both ports work":            {func(*fixture) {}, []string{"b"}},
+		"the other end is isolated":  {func(f *fixture) { f.report("c").IsolatedOn = map[string]time.Duration{"eth0": time.Minute} }, nil},
+		"the other end is not heard": {func(f *fixture) { f.blockUDP("c", "a") }, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, "a", "c")
+			f.report("b").DeadLinks = []link.Status{{Peer: "c", Interface: "eth0", Remote: "02:00:00:00:00:03", IsDead: true}}
+			tt.fault(f)
+			clustertest.Diff(t, "nodes with a dead link", tt.want, nodesWith(Conditions(f.input()), condition.LinkDown))
 		})
 	}
 }

@@ -39,7 +39,7 @@ func (c *cluster) linkConditions(name string) (list []condition.Condition) {
 		}
 		lacksIPLink := false
 		for _, l := range report.DeadLinks {
-			if l.Peer == peer && !c.isExplainedByAPort(name, l) {
+			if l.Peer == peer && !c.mayBeAPort(name, l) {
 				dead = append(dead, describeLink(l))
 				lacksIPLink = lacksIPLink || !l.IsFrames()
 			}
@@ -60,11 +60,13 @@ func (c *cluster) linkConditions(name string) (list []condition.Condition) {
 	return list
 }
 
-// isExplainedByAPort reports whether a frame link is dead because of a port that has a condition of its own.
-func (c *cluster) isExplainedByAPort(node string, l link.Status) bool {
+// mayBeAPort reports whether a frame link may be dead because of the port at one of its ends, which has a condition of its own. Only
+// that end's report can rule this out.
+func (c *cluster) mayBeAPort(node string, l link.Status) bool {
 	return l.IsFrames() && slices.ContainsFunc([]string{node, l.Peer}, func(end string) bool {
 		report := c.report(end)
-		return report.Interfaces[l.Interface] != "" || report.IsolatedOn[l.Interface] > 0 || slices.Contains(report.BadCables, l.Interface)
+		isBroken := report.Interfaces[l.Interface] != "" || report.IsolatedOn[l.Interface] > 0
+		return !c.isReporting(end) || isBroken || slices.Contains(report.BadCables, l.Interface)
 	})
 }
 
