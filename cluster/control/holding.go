@@ -208,8 +208,9 @@ func (c *Control) reportHolding(report *health.Report) {
 	})
 	report.GroupProblems = merge(routers.Obstacles, missing, held.Ineligible)
 	report.Refused = merge(held.Refused, attach.Refused)
-	report.Avoided = merge(routers.Avoided, c.avoidedWhileBooting(), held.Avoided, c.Drills.Avoided())
-	for _, group := range slices.Sorted(maps.Keys(merge(report.Refused, held.Avoided))) {
+	unsteady := c.avoidedWhileUnsteady(held.Groups)
+	report.Avoided = merge(unsteady, routers.Avoided, c.avoidedWhileBooting(), held.Avoided, c.Drills.Avoided())
+	for _, group := range slices.Sorted(maps.Keys(merge(report.Refused, held.Avoided, unsteady))) {
 		if held.Groups[group] == 0 {
 			report.Untested = append(report.Untested, group)
 		}
@@ -234,6 +235,20 @@ func (c *Control) avoidedWhileBooting() map[string]string {
 	avoided := map[string]string{}
 	for group := range c.core.Raft.View().Groups {
 		avoided[group] = "its host is still booting"
+	}
+	return avoided
+}
+
+// avoidedWhileUnsteady keeps the node from taking groups back through a cable that may still be bad. It remains a last resort.
+func (c *Control) avoidedWhileUnsteady(holds map[string]uint64) map[string]string {
+	view := c.core.Raft.View()
+	avoided := map[string]string{}
+	for _, iface := range c.segmentProbe.Status().Unsteady {
+		for _, ip := range view.Catalog().ByInterface[iface] {
+			if group := view.GroupOf(ip).Name; holds[group] == 0 {
+				avoided[group] = "its link on " + iface + " has only just returned"
+			}
+		}
 	}
 	return avoided
 }

@@ -80,20 +80,6 @@ func (c *Control) addProbes(report *health.Report) {
 	for iface, since := range segments.IsolatedSince {
 		report.IsolatedOn[iface] = time.Since(since)
 	}
-	c.avoidUnsteady(report, segments.Unsteady)
-}
-
-// avoidUnsteady keeps the node from taking groups back through a cable that may still be bad. It remains a last resort.
-func (c *Control) avoidUnsteady(report *health.Report, interfaces []string) {
-	view := c.core.Raft.View()
-	for _, iface := range interfaces {
-		for _, ip := range view.Catalog().ByInterface[iface] {
-			if group := view.GroupOf(ip).Name; report.Holds[group] == 0 && report.Avoided[group] == "" {
-				report.Avoided[group] = "its link on " + iface + " has only just returned"
-				report.Untested = append(report.Untested, group)
-			}
-		}
-	}
 }
 
 // returned returns the members whose datagrams arrive although the log does not have them as running, sorted.
