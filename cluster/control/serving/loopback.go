@@ -70,7 +70,7 @@ func (t *loopbackTest) isBroken(now time.Time) bool {
 	return t.hasJustBroken(now) || (t.failures > 0 && !t.isBlind && t.holderCredit > 0)
 }
 
-// hasJustWorked reports whether the service counts as working here, and recently enough for a failure to count.
+// hasJustWorked reports whether the last test passed, and so recently that a failure now would make hasJustBroken true.
 func (t *loopbackTest) hasJustWorked(now time.Time) bool {
 	return t.failures == 0 && now.Sub(t.passedAt) < t.trust
 }

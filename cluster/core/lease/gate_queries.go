@@ -14,8 +14,8 @@ func (g *Gate) Granted() map[netip.Addr]Grant {
 	return maps.Clone(g.granted)
 }
 
-// Permits reports whether this host may serve ip now, whether or not it does. withoutLease selects the permission of
-// AllowWithoutLease instead of a grant.
+// Permits reports whether this host may serve ip now, whether or not it does. That takes a grant and a running lease. The VRRP
+// fallback has neither, so it sets withoutLease, and asks whether AllowWithoutLease still covers ip.
 func (g *Gate) Permits(ip netip.Addr, withoutLease bool) bool {
 	if withoutLease {
 		return g.permitsWithoutLease(ip)

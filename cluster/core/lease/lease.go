@@ -55,7 +55,8 @@ func newLease(o Options, shared sharedParts, id promise.LeaseID, predecessor *sa
 	return l
 }
 
-// newClient returns a client that continues the previous process's lease, ends it, or knows of none.
+// newClient returns the client of a new process. After a restart-hold it continues the previous process's lease. After any other
+// restart it names that lease to the voters, who can then end it early. After a boot there is no previous lease.
 func newClient(o Options, id promise.LeaseID, predecessor *savedState) *promise.Client {
 	timing := promise.ProvisionalTiming(o.Disk.MaxLease())
 	switch adopted := o.RestartHold.Adopted; {

@@ -66,7 +66,8 @@ func (l LongestLease) InUse() time.Duration { return max(l.Granted(), provisiona
 
 // 2. A client requests only a lease that the log permits, or else the provisional one.
 
-// provisional is the timing of a client until its process has replayed the log. All versions in a cluster rely on it.
+// provisional is the timing of a client that does not know the profile yet, because its process has not replayed the log. It must
+// never grow: a leader of any release assumes that no such client has a longer lease; see [LongestLease.InUse].
 var provisional = Timing{Renew: 200 * time.Millisecond, Lease: time.Second, Margin: 10 * time.Millisecond}
 
 // ProvisionalTiming returns the timing of a client until its process has replayed the log. disk is [LongestLease.Disk], or 0 on a
