@@ -79,7 +79,7 @@ func TestManagementSwitchFails(t *testing.T) {
 	holder := s.holder("web")
 	for _, n := range s.Nodes {
 		s.Must(n.Host.Command(s.Wait(), "nft", "add table inet host; add chain inet host in { type filter hook input priority 0; }; "+
-			"add rule inet host in iifname eth0 th dport 7956-7957 drop").Run())
+			"add rule inet host in iifname eth0 meta l4proto { tcp, udp } th dport 7956-7957 drop").Run())
 		for _, peer := range s.Except(n) {
 			s.awaitLinks(n, peer, "eth1", "frames on eth0")
 		}
