@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// elfMagic begins a compiled program.
+const elfMagic = "\x7fELF"
+
 // commandLine returns the arguments for execve. A script without a #! line is run by /bin/sh, as in keepalived.
 func commandLine(path string, args []string) []string {
 	line := append([]string{path}, args...)
@@ -16,7 +19,7 @@ func commandLine(path string, args []string) []string {
 	defer f.Close()
 	magic := make([]byte, 4)
 	_, err = io.ReadFull(f, magic)
-	kernelCanRun := strings.HasPrefix(string(magic), "#!") || string(magic) == "\x7fELF"
+	kernelCanRun := strings.HasPrefix(string(magic), "#!") || string(magic) == elfMagic
 	if err == nil && kernelCanRun {
 		return line
 	}

@@ -21,6 +21,7 @@ type Helper struct {
 	policy      atomic.Pointer[Policy]
 	log         *slog.Logger
 	connections chan connectResult
+	digests     digests
 }
 
 type connectResult struct {
@@ -31,7 +32,7 @@ type connectResult struct {
 // NewHelper returns a Helper. command returns a command for the given context that calls [Serve] with its standard
 // input and output. Exec blocks unless Run is running.
 func NewHelper(policy Policy, command func(context.Context) *exec.Cmd, log *slog.Logger) *Helper {
-	h := &Helper{command: command, log: log, connections: make(chan connectResult)}
+	h := &Helper{command: command, log: log, connections: make(chan connectResult), digests: digests{byPath: map[string]knownDigest{}}}
 	h.Allow(policy)
 	return h
 }

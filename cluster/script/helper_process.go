@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// helperProcess is the daemon's connection to one helper process.
+// helperProcess is a connection to one helper process.
 type helperProcess struct {
-	cmd    *exec.Cmd
-	exited chan struct{} // closed when the process has been reaped
+	exited chan struct{} // closed when the process has ended
+	end    string        // how it has ended; valid once exited is closed
 
 	writing  sync.Mutex
 	requests *json.Encoder
@@ -40,14 +40,18 @@ func startHelperProcess(cmd *exec.Cmd) (*helperProcess, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	p := &helperProcess{
-		cmd:      cmd,
-		exited:   make(chan struct{}),
-		requests: json.NewEncoder(input),
-		pending:  map[uint64]chan response{},
-	}
-	go p.receive(output)
-	return p, nil
+	return newHelperProcess(input, output, func() string {
+		_ = cmd.Process.Kill() // in case the process is alive but wrote garbage
+		_ = cmd.Wait()
+		return cmd.ProcessState.String()
+	}), nil
+}
+
+// newHelperProcess reads a process's responses until its output ends. It then calls reap, which says how the process has ended.
+func newHelperProcess(input io.Writer, output io.Reader, reap func() string) *helperProcess {
+	p := &helperProcess{exited: make(chan struct{}), requests: json.NewEncoder(input), pending: map[uint64]chan response{}}
+	go p.receive(output, reap)
+	return p
 }
 
 // send sends a request. The channel yields exactly one response, even if the process dies.
@@ -77,7 +81,7 @@ func (p *helperProcess) write(r request) {
 
 // receive delivers responses until the process closes its output. It then reaps the process and fails all pending
 // requests.
-func (p *helperProcess) receive(output io.Reader) {
+func (p *helperProcess) receive(output io.Reader, reap func() string) {
 	responses := json.NewDecoder(output)
 	for {
 		var r response
@@ -86,8 +90,7 @@ func (p *helperProcess) receive(output io.Reader) {
 		}
 		p.deliver(r)
 	}
-	_ = p.cmd.Process.Kill() // in case the process is alive but wrote garbage
-	_ = p.cmd.Wait()         // deathNotice reports the exit status.
+	p.end = reap()
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,6 +112,6 @@ func (p *helperProcess) deliver(r response) {
 
 // deathNotice is the response to a request that the process, which has been reaped, did not answer.
 func (p *helperProcess) deathNotice() response {
-	message := fmt.Sprintf("the process that runs scripts has ended (%v)", p.cmd.ProcessState)
+	message := fmt.Sprintf("the process that runs scripts has ended (%s)", p.end)
 	return response{Failure: &failure{Message: message, Status: -1}}
 }

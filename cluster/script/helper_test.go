@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -164,9 +165,11 @@ func TestLeasedScriptIsKilled(t *testing.T) {
 			must(t, err)
 			defer output.Close()
 
-			process, err := h.connect(t.Context())
+			parent, err := h.Exec(t.Context(), Command{Path: shell, Args: []string{"printf $PPID"}})
 			must(t, err)
-			must(t, process.cmd.Process.Signal(tt.signal))
+			helper, err := strconv.Atoi(parent)
+			must(t, err)
+			must(t, syscall.Kill(helper, tt.signal))
 			must(t, output.SetReadDeadline(time.Now().Add(time.Minute)))
 			if _, err := io.ReadAll(output); err != nil {
 				t.Errorf("the script is still running: %v", err)
@@ -184,4 +187,21 @@ func TestLeasedScriptDoesNotStartWithoutALease(t *testing.T) {
 	if _, err := runner.Exec(t.Context(), Command{Path: shell, Leased: true}); !errors.Is(err, ErrLeaseEnded) {
 		t.Errorf("Exec returned %v, want ErrLeaseEnded", err)
 	}
+}
+
+func TestDigestFollowsTheText(t *testing.T) {
+	h, shell := startHelper(t)
+	twin := filepath.Join(filepath.Dir(shell), "twin")
+	must(t, os.WriteFile(twin, []byte("#!/bin/sh\neval \"$1\"\n"), 0o755))
+	if a, b := h.Digest(t.Context(), shell), h.Digest(t.Context(), twin); a == "" || a != b {
+		t.Errorf("equal scripts have the digests %q and %q", a, b)
+	}
+	for text, hasDigest := range map[string]bool{"#!/bin/sh\neval \"$2\"\n": true, elfMagic: false} {
+		must(t, os.WriteFile(twin+".new", []byte(text), 0o755))
+		must(t, os.Rename(twin+".new", twin))
+		if got := h.Digest(t.Context(), twin); got == h.Digest(t.Context(), shell) || (got != "") != hasDigest {
+			t.Errorf("%q has the digest %q", text, got)
+		}
+	}
+	clustertest.Diff(t, "digest of a file outside script_dirs", "", h.Digest(t.Context(), "/etc/passwd"))
 }

@@ -1,9 +1,10 @@
 package script
 
 import (
+	"context"
 	"errors"
-	"fmt"
 	"os"
+	"os/exec"
 	"sync"
 )
 
@@ -15,34 +16,41 @@ var ErrLeaseEnded = errors.New("this node's lease has ended")
 type Lease struct {
 	isValid func() bool
 
-	mu      sync.Mutex
-	tethers map[*tether]bool
+	mu     sync.Mutex
+	period context.Context // lasts until the next call of End
+	end    context.CancelFunc
 }
 
 // NewLease returns a Lease. isValid reports whether a leased script may start now. The caller calls End whenever that
 // stops being true.
 func NewLease(isValid func() bool) *Lease {
-	return &Lease{isValid: isValid, tethers: map[*tether]bool{}}
+	l := &Lease{isValid: isValid}
+	l.period, l.end = context.WithCancel(context.Background())
+	return l
 }
 
 // End kills the leased scripts that are running.
 func (l *Lease) End() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for t := range l.tethers {
-		close(t.wasCut)
-		t.ownEnd.Close()
-	}
-	clear(l.tethers)
+	l.end()
+	l.period, l.end = context.WithCancel(context.Background())
 }
 
-// A tether is a pipe to a shell that runs a script. The shell kills the script when the pipe is closed. Unlike a
-// signal, that also works if this process is killed, and it reaches a transient unit without a request to systemd.
-type tether struct {
-	lease     *Lease
-	ownEnd    *os.File
-	scriptEnd *os.File // must be the shell's standard input
-	wasCut    chan struct{}
+// current returns a context that ends with the lease. It has ended already if there is none.
+func (l *Lease) current() context.Context {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.isValid() {
+		return noLease()
+	}
+	return l.period
+}
+
+func noLease() context.Context {
+	lease, end := context.WithCancel(context.Background())
+	end()
+	return lease
 }
 
 // tetheredShell runs its arguments as a command, and exits with that command's status. It survives SIGTERM, which is
@@ -73,39 +81,21 @@ kill -KILL $!
 wait $!
 exit $status`
 
-// newTether returns a tether that End will cut. The caller closes it.
-func (l *Lease) newTether() (*tether, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.isValid() {
-		return nil, ErrLeaseEnded
-	}
+// tether makes cmd run in a shell that kills it when its standard input is closed, and closes that when lease ends. Unlike a signal,
+// that also works if this process is killed. The caller calls untie after cmd has exited.
+func tether(lease context.Context, cmd *exec.Cmd) (untie func(), err error) {
 	scriptEnd, ownEnd, err := os.Pipe()
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrCannotRun, err)
+		return nil, err
 	}
-	t := &tether{lease: l, ownEnd: ownEnd, scriptEnd: scriptEnd, wasCut: make(chan struct{})}
-	l.tethers[t] = true
-	return t, nil
-}
-
-// wrap returns a command line that runs line in the shell.
-func (t *tether) wrap(line []string) []string {
-	return append([]string{"/bin/sh", "-c", tetheredShell, "vipd-lease"}, line...)
-}
-
-// cut returns a channel that is closed when the lease ends. It returns nil for a nil tether.
-func (t *tether) cut() <-chan struct{} {
-	if t == nil {
-		return nil
-	}
-	return t.wasCut
-}
-
-func (t *tether) close() {
-	t.lease.mu.Lock()
-	defer t.lease.mu.Unlock()
-	delete(t.lease.tethers, t)
-	t.ownEnd.Close()
-	t.scriptEnd.Close()
+	cmd.Path = "/bin/sh"
+	cmd.Args = append([]string{cmd.Path, "-c", tetheredShell, "vipd-lease"}, cmd.Args...)
+	cmd.Stdin = scriptEnd
+	cmd.SysProcAttr.Pdeathsig = 0 // The shell has to outlive this process to find its descendants.
+	stop := context.AfterFunc(lease, func() { ownEnd.Close() })
+	return func() {
+		stop()
+		ownEnd.Close()
+		scriptEnd.Close()
+	}, nil
 }

@@ -6,14 +6,17 @@ import (
 	"time"
 )
 
-// request is a message from the daemon to the helper process. Both run the same executable, so the format has no version.
+// request is a message from the daemon to the helper process, or from that to the root helper. All run the same executable, so the
+// format has no version.
 type request struct {
 	ID uint64
 	// Cancel terminates the script of the earlier request with this ID. The remaining fields are then unused.
-	Cancel  bool
-	Command Command
-	Policy  Policy
-	Timeout *time.Duration // nil if the script has no deadline
+	Cancel bool
+	// EndLease is like Cancel, but kills the script because its lease has ended. Only the root helper needs to be told.
+	EndLease bool
+	Command  Command
+	Policy   Policy
+	Timeout  *time.Duration // nil if the script has no deadline
 }
 
 // response reports the end of the script of the request with the same ID.

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"math"
 	"os/exec"
+	"os/user"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -24,6 +26,16 @@ type Policy struct {
 	// User is the user that scripts run as. If it is nil, they run as the daemon's user.
 	User *syscall.Credential
 }
+
+// userOf returns the user who runs a command, or nil for the daemon's own.
+func (p Policy) userOf(c Command) *syscall.Credential {
+	if c.System {
+		return &syscall.Credential{}
+	}
+	return p.User
+}
+
+func isRoot(user *syscall.Credential) bool { return user != nil && user.Uid == 0 }
 
 // Executor runs scripts. [Runner] implements it with processes, and documents the methods. The daemon uses [Helper].
 type Executor interface {
@@ -45,16 +57,11 @@ func (c Command) Variable(name string) string {
 type Runner struct {
 	requests chan spawn
 	policy   atomic.Pointer[Policy]
-	lease    *Lease
 }
 
 // NewRunner returns a Runner that refuses leased scripts. Exec and Start block unless Run is running.
 func NewRunner(policy Policy) *Runner {
-	return newRunner(policy, NewLease(func() bool { return false }))
-}
-
-func newRunner(policy Policy, lease *Lease) *Runner {
-	r := &Runner{requests: make(chan spawn), lease: lease}
+	r := &Runner{requests: make(chan spawn)}
 	r.Allow(policy)
 	return r
 }
@@ -73,9 +80,9 @@ type Command struct {
 	Path string // absolute path of an executable in one of Policy.Dirs
 	Args []string
 	Env  []string // in addition to PATH and LANG
-	// Unconfined runs the script in a transient systemd unit, outside the sandbox of the daemon's unit. It applies only
-	// if scripts run as root.
-	Unconfined bool
+	// System marks a program that vipd itself has chosen, such as systemctl. It is looked up in PATH, and runs as root whatever the
+	// policy says.
+	System bool
 	// Background gives the script a lower CPU priority than the programs that serve clients. It is not for scripts that
 	// a failover depends on.
 	Background bool
@@ -88,6 +95,15 @@ var ErrCannotRun = errors.New("cannot run it")
 
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8"}
 
+// rootEnvironment is added for root, whose programs look for their settings and passwords in its home directory.
+var rootEnvironment = sync.OnceValue(func() []string {
+	home := "/root"
+	if root, err := user.LookupId("0"); err == nil {
+		home = root.HomeDir
+	}
+	return []string{"HOME=" + home, "USER=root", "LOGNAME=root", "SHELL=/bin/sh"}
+})
+
 // outputDelay is how long to wait for more output after a script has ended. A process that it started may keep the
 // output open.
 const outputDelay = 100 * time.Millisecond
@@ -96,43 +112,35 @@ const outputDelay = 100 * time.Millisecond
 // terminates the script and its children, and returns the error of ctx. Children of a script that exits by itself keep
 // running. A leased script is killed at once when the lease ends, and Exec then returns [ErrLeaseEnded].
 func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error) {
-	policy := r.policy.Load()
-	path, err := trustedPath(c.Path, policy.Dirs)
+	lease := context.WithoutCancel(ctx)
+	if c.Leased {
+		lease = noLease()
+	}
+	return r.exec(ctx, lease, *r.policy.Load(), c)
+}
+
+// exec is Exec with a policy, and with a context that ends with the script's lease.
+func (r *Runner) exec(ctx, lease context.Context, policy Policy, c Command) (output string, err error) {
+	cmd, err := policy.command(c)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrCannotRun, err)
 	}
 	var out firstBytes
-	env := slices.Concat(environment, c.Env)
-	line := commandLine(path, c.Args)
-	var tie *tether // nil unless the script is leased
+	cmd.Stdout, cmd.Stderr = &out, &out
 	if c.Leased {
-		tie, err = r.lease.newTether()
-		if err != nil {
-			return "", err
+		if lease.Err() != nil {
+			return "", ErrLeaseEnded
 		}
-		defer tie.close()
-		line = tie.wrap(line)
-	}
-	var unit *transientUnit
-	if c.Unconfined && policy.User != nil && policy.User.Uid == 0 && runsUnderSystemd() {
-		unit = newTransientUnit(r, policy.User)
-		line = unit.wrap(ctx, path, line, env)
-	}
-	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Dir = "/"
-	cmd.Env = env
-	cmd.Stdout = &out
-	cmd.Stderr = &out
-	cmd.WaitDelay = outputDelay
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL, Credential: policy.User}
-	if tie != nil {
-		cmd.Stdin = tie.scriptEnd
-		cmd.SysProcAttr.Pdeathsig = 0 // The tether needs the shell to find its descendants.
+		untie, err := tether(lease, cmd)
+		if err != nil {
+			return "", fmt.Errorf("%w: %w", ErrCannotRun, err)
+		}
+		defer untie()
 	}
 	err = r.start(ctx, cmd, c.Background)
-	if errors.Is(err, syscall.EPERM) && policy.User != nil {
+	if user := policy.userOf(c); errors.Is(err, syscall.EPERM) && user != nil {
 		return "", fmt.Errorf("%w as user %d: %w; the daemon needs CAP_SETUID and CAP_SETGID for that, "+
-			"or name its own user as `script_user`", ErrCannotRun, policy.User.Uid, err)
+			"or name its own user as `script_user`", ErrCannotRun, user.Uid, err)
 	}
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrCannotRun, err)
@@ -141,19 +149,32 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 	go func() {
 		ended <- cmd.Wait()
 	}()
-	signal := func(s syscall.Signal) {
-		if unit != nil {
-			unit.signal(ctx, s)
-		}
-		// systemd-run is spared SIGTERM, because its exit is how Exec learns that the script has ended.
-		if unit == nil || s == syscall.SIGKILL {
-			signalSession(cmd.Process.Pid, s)
-		}
-	}
-	if err = await(ctx, ended, tie.cut(), signal); errors.Is(err, exec.ErrWaitDelay) {
+	signal := func(s syscall.Signal) { signalSession(cmd.Process.Pid, s) }
+	if err = await(ctx, ended, lease.Done(), signal); errors.Is(err, exec.ErrWaitDelay) {
 		err = nil
 	}
 	return out.String(), err
+}
+
+// command returns the process for a script, or an error if the script may not run.
+func (p Policy) command(c Command) (*exec.Cmd, error) {
+	line := append([]string{c.Path}, c.Args...)
+	if !c.System {
+		path, err := trustedPath(c.Path, p.Dirs)
+		if err != nil {
+			return nil, err
+		}
+		line = commandLine(path, c.Args)
+	}
+	cmd := exec.Command(line[0], line[1:]...)
+	cmd.Dir = "/"
+	cmd.Env = slices.Concat(environment, c.Env)
+	if isRoot(p.userOf(c)) {
+		cmd.Env = append(cmd.Env, rootEnvironment()...)
+	}
+	cmd.WaitDelay = outputDelay
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL, Credential: p.userOf(c)}
+	return cmd, nil
 }
 
 // await waits until a script has exited. If ctx ends first, it sends SIGTERM and later SIGKILL to all its processes. If
@@ -164,7 +185,7 @@ func await(ctx context.Context, ended <-chan error, leaseEnded <-chan struct{}, 
 		if err == nil || !isClosed(leaseEnded) {
 			return err
 		}
-		signal(syscall.SIGKILL) // The tether has not killed the orphans in the session or the unit.
+		signal(syscall.SIGKILL) // The tether has not killed the orphans in the session.
 		return ErrLeaseEnded
 	case <-leaseEnded:
 		signal(syscall.SIGKILL)

@@ -13,10 +13,34 @@ import (
 // and writes their results to output. It returns when input ends, which means that the daemon has exited. The scripts
 // that are still running are then killed.
 func Serve(ctx context.Context, input io.Reader, output io.Writer, lease *Lease) error {
-	s := &server{runner: newRunner(Policy{}, lease), responses: json.NewEncoder(output), running: map[uint64]func(){}}
+	s := newServer(output, lease)
+	if RunsUnderSystemd() {
+		s.root = &rootHelper{runner: s.runner}
+	}
+	return s.serve(ctx, input)
+}
+
+type server struct {
+	runner *Runner
+	lease  *Lease
+	root   *rootHelper // nil if this process runs all scripts itself
+
+	mu        sync.Mutex
+	responses *json.Encoder
+	running   map[uint64]runningScript
+}
+
+// runningScript has the two ways to end the script of a request.
+type runningScript struct{ cancel, endLease context.CancelFunc }
+
+func newServer(output io.Writer, lease *Lease) *server {
+	return &server{runner: NewRunner(Policy{}), lease: lease, responses: json.NewEncoder(output), running: map[uint64]runningScript{}}
+}
+
+func (s *server) serve(ctx context.Context, input io.Reader) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer lease.End()
+	defer s.lease.End()
 	go s.runner.Run(ctx)
 	requests := json.NewDecoder(input)
 	for {
@@ -27,35 +51,40 @@ func Serve(ctx context.Context, input io.Reader, output io.Writer, lease *Lease)
 			return nil
 		case err != nil:
 			return fmt.Errorf("read a request from the daemon: %w", err)
-		case r.Cancel:
-			s.cancel(r.ID)
+		case r.Cancel, r.EndLease:
+			s.interrupt(r)
 		default:
 			s.start(ctx, r)
 		}
 	}
 }
 
-type server struct {
-	runner *Runner
-
-	mu        sync.Mutex
-	responses *json.Encoder
-	running   map[uint64]func() // cancels the script of each request
-}
-
 // start runs the script of a request in the background, and responds when the script has ended.
 func (s *server) start(ctx context.Context, r request) {
+	lease := context.WithoutCancel(ctx)
+	if r.Command.Leased {
+		lease = s.lease.current()
+	}
+	lease, endLease := context.WithCancel(lease)
 	ctx, cancel := requestContext(ctx, r)
-	s.runner.Allow(r.Policy)
 	s.mu.Lock()
-	s.running[r.ID] = cancel
+	s.running[r.ID] = runningScript{cancel: cancel, endLease: endLease}
 	s.mu.Unlock()
 	go func() {
 		defer cancel()
-		output, err := s.runner.Exec(ctx, r.Command)
-		cancelled := err != nil && ctx.Err() != nil
-		s.respond(response{ID: r.ID, Output: output, Cancelled: cancelled, Failure: failureOf(err)})
+		defer endLease()
+		result := s.run(ctx, lease, r)
+		result.ID = r.ID
+		s.respond(result)
 	}()
+}
+
+func (s *server) run(ctx, lease context.Context, r request) response {
+	if s.root != nil && isRoot(r.Policy.userOf(r.Command)) {
+		return s.root.relay(ctx, lease, r)
+	}
+	output, err := s.runner.exec(ctx, lease, r.Policy, r.Command)
+	return response{Output: output, Cancelled: err != nil && ctx.Err() != nil, Failure: failureOf(err)}
 }
 
 func requestContext(ctx context.Context, r request) (context.Context, context.CancelFunc) {
@@ -65,11 +94,15 @@ func requestContext(ctx context.Context, r request) (context.Context, context.Ca
 	return context.WithTimeout(ctx, *r.Timeout)
 }
 
-func (s *server) cancel(id uint64) {
+func (s *server) interrupt(r request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if cancel, ok := s.running[id]; ok {
-		cancel()
+	switch script, isRunning := s.running[r.ID]; {
+	case !isRunning:
+	case r.EndLease:
+		script.endLease()
+	default:
+		script.cancel()
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/core/state"
+	"vipd/cluster/script"
 	"vipd/cmd/manpage"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/cmd/vipd/web"
@@ -77,6 +78,7 @@ type flags struct {
 	printMan       bool
 	http           bool
 	helper         bool
+	rootHelper     string
 }
 
 // loadNodeFile reads the node file, and overrides its settings with those from the command line.
@@ -138,9 +140,11 @@ Exit codes: 0 clean stop, 1 failure, 2 usage error, 3 too old for its cluster (i
 	set.BoolVar(&f.printMan, "print-man", false, "print the manual page and exit")
 	set.BoolVar(&f.http, "http", false, "run the HTTP listener; the daemon starts this process itself")
 	set.BoolVar(&f.helper, "helper", false, "run scripts and watch the lease; the daemon starts this process itself")
+	set.StringVar(&f.rootHelper, script.RootHelperFlag, "", "run scripts as root; the helper starts this process itself")
 	_ = set.MarkHidden("print-man") // MarkHidden fails only for an unknown flag.
 	_ = set.MarkHidden("http")
 	_ = set.MarkHidden("helper")
+	_ = set.MarkHidden(script.RootHelperFlag)
 	cmd.SetOut(stdout)
 	cmd.SetErr(stderr)
 	return cmd
@@ -160,6 +164,8 @@ func execute(cmd *cobra.Command, f flags, stdout, stderr io.Writer) error {
 		return web.Run(os.Stdin, stderr)
 	case f.helper:
 		return serveHelper(ctx, f.dataDir, stdout, stderr)
+	case f.rootHelper != "":
+		return script.ServeRoot(ctx, f.rootHelper)
 	case f.cleanUp:
 		return cleanUp(f, stderr)
 	case f.restoreBonds:

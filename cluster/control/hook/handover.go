@@ -30,10 +30,9 @@ func (h Handover) Release(ctx context.Context, g *state.Group) error {
 
 func (h Handover) run(ctx context.Context, name string, g *state.Group, hook *state.Hook, env ...string) error {
 	command := script.Command{
-		Path:       hook.Path,
-		Args:       hook.Args,
-		Env:        append(append(groupEnv(h.Node, g), "VIPD_HOOK="+name), env...),
-		Unconfined: true, // the script may mount disks and start services
+		Path: hook.Path,
+		Args: hook.Args,
+		Env:  append(append(groupEnv(h.Node, g), "VIPD_HOOK="+name), env...),
 	}
 	log := h.Log.With("group", g.Name, "script", hook.Path)
 	log.Info(name + " script started")

@@ -27,7 +27,7 @@ func TestHandoverScripts(t *testing.T) {
 				"VIPD_HOOK=prepare", "VIPD_SERIAL=7",
 			}
 			clustertest.Diff(t, "command",
-				script.Command{Path: "/promote", Args: []string{"now"}, Env: env, Unconfined: true}, c)
+				script.Command{Path: "/promote", Args: []string{"now"}, Env: env}, c)
 			return "no database\n", errors.New("exit status 3")
 		}
 		clustertest.Diff(t, "failure", "/promote: exit status 3: no database", fmt.Sprint(h.Prepare(t.Context(), &g, 7)))

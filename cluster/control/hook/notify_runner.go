@@ -167,7 +167,6 @@ func (r *notifyRunner) runAll(g *state.Group, t transition) string {
 	failure := ""
 	for _, command := range notifyCommands(g, t) {
 		command.Env = notifyEnv(r.opts.Node, g, t)
-		command.Unconfined = true // the script may mount disks and start services
 		if text := r.runOne(g, t, command); text != "" && failure == "" {
 			failure = fmt.Sprintf("%s for %s: %s", command.Path, t.role, text)
 		}

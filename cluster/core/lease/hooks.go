@@ -25,6 +25,9 @@ type Hooks struct {
 // without VIPD_HOOK, unless the specification has another use for the same program.
 func (h Hooks) Exec(ctx context.Context, c script.Command) (output string, err error) {
 	view := h.View()
+	if c.System {
+		return "", fmt.Errorf("%s is not a script of the operator", c.Path)
+	}
 	if c.Variable("VIPD_HOOK") == "" {
 		if isOnlyAHook(view, c.Path) {
 			return "", fmt.Errorf("%s is a prepare or release script, and runs only under its group's lease", c.Path)
