@@ -10,7 +10,7 @@ import (
 
 const (
 	// formatVersion is the format of new directories. Every change of what is stored raises it.
-	formatVersion = 4
+	formatVersion = 5
 	// upgradedVersion is the first format that Upgrade has written.
 	upgradedVersion = 3
 	versionPrefix   = "vipd data directory "

@@ -76,6 +76,7 @@ func (s *Server) Register(h api.Handlers) {
 	on(h, s, handler.Restore)
 	on(h, s, handler.Move)
 	on(h, s, handler.Drain)
+	on(h, s, handler.Readmit)
 	on(h, s, handler.DrillPlan)
 	on(h, s, handler.Drill)
 	on(h, s, handler.Pause)

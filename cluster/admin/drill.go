@@ -104,8 +104,12 @@ func checkDrill(in status.Input, current api.Status, g api.GroupStatus) error {
 
 func planFailover(spec *state.Group, g api.GroupStatus) api.PlannedFailover {
 	failover := api.PlannedFailover{Name: g.Name, Successor: g.Next[0], Hooks: []string{}, Pinned: g.Pinned}
+	failover.LeavesStale = spec.Failback == state.FailbackManual
 	if spec.Prepare != nil {
 		failover.Hooks = append(failover.Hooks, "prepare")
+	}
+	if spec.Service != "" {
+		failover.Hooks = append(failover.Hooks, spec.Service)
 	}
 	if spec.Attach != nil {
 		failover.Hooks = append(failover.Hooks, "attach")

@@ -138,6 +138,26 @@ func (h handler) unpin(ctx context.Context, group string) (api.GroupStatus, erro
 	}
 }
 
+// Readmit lets a stale node hold a group again.
+func (h handler) Readmit(ctx context.Context, r api.ReadmitRequest, _ api.Progress) (api.GroupStatus, error) {
+	if err := h.Proposer.CatchUp(ctx); err != nil {
+		return api.GroupStatus{}, err
+	}
+	switch view := h.Replica.View(); {
+	case view.Groups[r.Group] == nil:
+		return api.GroupStatus{}, unknownGroup(r.Group)
+	case view.Assignments[r.Group].IsStale(r.Node):
+		if err := h.Proposer.Commit(ctx, state.Command{Readmit: &state.Readmit{Group: r.Group, Node: r.Node}}); err != nil {
+			return api.GroupStatus{}, err
+		}
+	case view.Nodes[r.Node] == nil:
+		return api.GroupStatus{}, unknownNode(r.Node)
+	case !view.Groups[r.Group].Allows(view.Nodes[r.Node]):
+		return api.GroupStatus{}, fmt.Errorf("%s is not stale, but is not one of the hosts of %s", r.Node, r.Group)
+	}
+	return h.explain(r.Group)
+}
+
 // HandOver releases all groups of this node, whose host is about to stop its services.
 func (h handler) HandOver(ctx context.Context, _ api.HandOverRequest, progress api.Progress) (api.None, error) {
 	return api.None{}, h.Local.ReleaseGroups(ctx, progress)

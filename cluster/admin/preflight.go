@@ -62,9 +62,12 @@ func preflightRequests(view *state.State, groups []state.Group, checks []state.C
 		for _, script := range newScripts(view.Groups[g.Name], &g) {
 			request.Scripts = append(request.Scripts, script.Path)
 		}
+		if g.Service != "" {
+			request.Units = append(request.Units, g.Service)
+		}
 	}
 	requests := map[string]wiring.PreflightRequest{}
-	if hasNewAddress || len(request.Scripts) > 0 || len(request.Checks) > 0 {
+	if hasNewAddress || len(request.Scripts)+len(request.Units)+len(request.Checks) > 0 {
 		for name := range view.Running() {
 			if !view.Nodes[name].IsWitness() {
 				requests[name] = request
@@ -139,6 +142,7 @@ func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 		r.checkCandidates(&g, ranking)
 		r.checkService(after, &g)
 		r.checkScripts(&g)
+		r.checkUnit(&g)
 		r.checkSubnets(&g)
 		if holder := cmp.Or(targets[g.Name], after.Assignments[g.Name].Holder); holder != "" {
 			r.planConflictProbes(&g, holder, conflictProbes)
@@ -238,16 +242,35 @@ func (r *review) usableInterfaces() (names []string) {
 // checkScripts refuses a group with a new script that one of its nodes could not run.
 func (r *review) checkScripts(g *state.Group) {
 	for key, script := range newScripts(r.view.Groups[g.Name], g) {
-		nodesByProblem := map[string][]string{}
-		for _, node := range slices.Sorted(maps.Keys(r.hosts)) {
-			if problem := r.hosts[node].Scripts[script.Path]; problem != "" && g.Allows(r.view.Nodes[node]) {
-				nodesByProblem[problem] = append(nodesByProblem[problem], node)
-			}
+		r.refuseUnrunnable(g, key, func(host wiring.PreflightResult) string { return host.Scripts[script.Path] })
+	}
+}
+
+// checkUnit refuses a group with a new service that one of its nodes could not run. It also refuses to cut the tie between a service
+// and all its addresses, because only their leases keep a second host from starting it while the first is still stopping it.
+func (r *review) checkUnit(g *state.Group) {
+	current := r.view.Catalog().ByService[g.Service]
+	switch {
+	case g.Service == "":
+	case current == nil:
+		r.refuseUnrunnable(g, "service", func(host wiring.PreflightResult) string { return host.Units[g.Service] })
+	case !slices.ContainsFunc(g.IPs(), func(ip netip.Addr) bool { return r.view.GroupOf(ip) == current }):
+		r.doc.Add(r.groupKey(g)+".service", g.Service+" would keep none of its addresses, so two hosts could run it for a moment",
+			"add the new addresses to "+current.Name+" first, and remove the old ones afterwards; "+forceHint)
+	}
+}
+
+// refuseUnrunnable reports the nodes of a group that have a problem with the program under one of its keys.
+func (r *review) refuseUnrunnable(g *state.Group, key string, problemOf func(wiring.PreflightResult) string) {
+	nodesByProblem := map[string][]string{}
+	for _, node := range slices.Sorted(maps.Keys(r.hosts)) {
+		if problem := problemOf(r.hosts[node]); problem != "" && g.Allows(r.view.Nodes[node]) {
+			nodesByProblem[problem] = append(nodesByProblem[problem], node)
 		}
-		for _, problem := range slices.Sorted(maps.Keys(nodesByProblem)) {
-			nodes := strings.Join(nodesByProblem[problem], ", ")
-			r.doc.Add(r.groupKey(g)+"."+key, nodes+" cannot run it: "+problem, "fix that first; "+forceHint)
-		}
+	}
+	for _, problem := range slices.Sorted(maps.Keys(nodesByProblem)) {
+		nodes := strings.Join(nodesByProblem[problem], ", ")
+		r.doc.Add(r.groupKey(g)+"."+key, nodes+" cannot run it: "+problem, "fix that first; "+forceHint)
 	}
 }
 

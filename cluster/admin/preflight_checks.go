@@ -36,9 +36,10 @@ func (r *review) mayTry(after *state.State, c *state.Check, node string, holds m
 		return after.UsedOn(node, c.Name)
 	}
 	return slices.ContainsFunc(after.Catalog().ByCheck[c.Name], func(g *state.Group) bool {
-		// The service cannot work yet if it needs a new address, or if a new script starts it.
+		// The service cannot work yet if it needs a new address, or if a new script or unit starts it.
 		current := r.view.Groups[g.Name]
-		return current != nil && holds[g.Name] != 0 && c.Targets(g) == c.Targets(current) && len(newScripts(current, g)) == 0
+		isStarted := current != nil && len(newScripts(current, g)) == 0 && current.Service == g.Service
+		return isStarted && holds[g.Name] != 0 && c.Targets(g) == c.Targets(current)
 	})
 }
 

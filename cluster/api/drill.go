@@ -33,7 +33,7 @@ type DrillPlan struct {
 type PlannedFailover struct {
 	Name      string `json:"name"`
 	Successor string `json:"successor"`
-	// Hooks names the kinds of scripts that will run: prepare, attach and notify.
+	// Hooks names the kinds of scripts that will run: prepare, attach and notify. It also names the group's service.
 	Hooks []string `json:"hooks"`
 	// Afterwards is the node that holds the group when the drill is over and placement has settled.
 	Afterwards string `json:"afterwards"`
@@ -41,6 +41,8 @@ type PlannedFailover struct {
 	Returns bool `json:"returns"`
 	// Pinned reports that an operator has pinned the group. A failover removes the pin.
 	Pinned bool `json:"pinned,omitempty"`
+	// LeavesStale reports that the group has `failback: manual`, so that its holder needs to be readmitted afterwards.
+	LeavesStale bool `json:"leaves_stale,omitempty"`
 }
 
 // DrillRequest rehearses the failure of a group's holder. The drill continues and ends even if the request is canceled.

@@ -23,6 +23,12 @@ type DrainRequest struct {
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
+// ReadmitRequest lets a stale node hold a group with `failback: manual` again.
+type ReadmitRequest struct {
+	Group string `json:"group"`
+	Node  string `json:"node"`
+}
+
 // PauseRequest pauses automatic moves, changes the reason or duration of the pause, or ends it.
 type PauseRequest struct {
 	On     bool          `json:"on"`

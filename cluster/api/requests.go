@@ -37,6 +37,7 @@ func (BackupRequest) verb() verb[spec.Backup]            { return "backup" }
 func (RestoreRequest) verb() verb[RestoreResult]         { return "restore" }
 func (MoveRequest) verb() verb[GroupStatus]              { return "move" }
 func (DrainRequest) verb() verb[None]                    { return "drain" }
+func (ReadmitRequest) verb() verb[GroupStatus]           { return "readmit" }
 func (DrillPlanRequest) verb() verb[DrillPlan]           { return "drill-plan" }
 func (DrillRequest) verb() verb[DrillResult]             { return "drill" }
 func (PauseRequest) verb() verb[PauseResult]             { return "pause" }

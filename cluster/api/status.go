@@ -190,6 +190,8 @@ type GroupStatus struct {
 	// Next lists the nodes that take over automatically if the holder fails, in order.
 	Next      []string `json:"next"`
 	Addresses []string `json:"addresses"`
+	// Stale lists the former holders that may not hold a group with `failback: manual` until they are readmitted.
+	Stale []string `json:"stale,omitempty"`
 	// Pinned reports that an operator chose the holder with `vipctl move`. Preferred is then the node that would
 	// otherwise have the group, if there is one.
 	Pinned    bool   `json:"pinned,omitempty"`

@@ -70,6 +70,8 @@ const (
 	PrepareFailed  Code = "prepare_failed"
 	ReleaseFailed  Code = "release_failed"
 	NotifyFailed   Code = "notify_failed"
+	ScriptDiffers  Code = "script_differs"
+	StaleHost      Code = "stale_host"
 	PrefixTooWide  Code = "prefix_too_wide"
 	ForeignAddress Code = "foreign_address"
 	ForeignVRRP    Code = "foreign_vrrp"
@@ -405,8 +407,9 @@ var table = []Definition{
 	},
 	{
 		Code: CheckBroken, Severity: Warning,
-		Message: "A health check on {node} cannot use its file",
-		Remedy:  "Make the file readable by the user vipd, and put a number on its first line.",
+		Message: "A health check on {node} cannot get a result",
+		Remedy: "Make the file of a `file` check readable by the user vipd, and put a number on its first line. " +
+			"A `unit` check needs the capabilities in vipd's own unit.",
 	},
 	{
 		Code: CheckTestsVIP, Severity: Warning,
@@ -458,6 +461,17 @@ var table = []Definition{
 		Message: "The release script of {group} failed on {node}",
 		Remedy: "The group has moved anyway, so check what the script left behind on {node}. " +
 			"`journalctl -u vipd` there has its output.",
+	},
+	{
+		Code: ScriptDiffers, Severity: Warning,
+		Message: "A script differs between the hosts",
+		Remedy:  "Copy the right version to all hosts. If they need different settings, let the script read those from a file.",
+	},
+	{
+		Code: StaleHost, Severity: Warning,
+		Message: "{node} may not hold {group} again, because another host has taken it since",
+		Remedy: "Bring the data on {node} up to date, for example by making it a replica of the holder. " +
+			"Then run `vipctl readmit {group} {node}`.",
 	},
 	{
 		Code: NotifyFailed, Severity: Warning,

@@ -71,6 +71,8 @@ type Options struct {
 	IsWitness func() bool
 	// IsBooting reports whether the host is still starting its services. It may be nil.
 	IsBooting func() bool
+	// ScriptDigest is [script.Helper.Digest].
+	ScriptDigest func(ctx context.Context, path string) string
 	// HasAddress reports whether an address is configured on this host.
 	HasAddress func(netip.Addr) (bool, error)
 	// Dial connects to a peer's cluster port.
@@ -101,16 +103,16 @@ type Control struct {
 	leadership *consensus.Leadership
 
 	// Addresses, virtual routers and hooks.
-	Addresses *serving.Reconciler
-	Routers   *vrrprouter.Manager
-	Fallback  *vrrprouter.Fallback
-	Notifier  *hook.Notifier
-	takeovers *consensus.Syncer
-	conflicts *serving.ConflictProbe
-	attacher  *hook.Attacher
-	missing   *hook.MissingScripts
-	routed    *hook.RoutingFence
-	routes    *hook.Routes
+	Addresses   *serving.Reconciler
+	Routers     *vrrprouter.Manager
+	Fallback    *vrrprouter.Fallback
+	Notifier    *hook.Notifier
+	takeovers   *consensus.Syncer
+	conflicts   *serving.ConflictProbe
+	attacher    *hook.Attacher
+	scriptFiles *hook.ScriptFiles
+	routed      *hook.RoutingFence
+	routes      *hook.Routes
 
 	// The clients' TCP connections.
 	Connections *tickle.Publisher
@@ -160,6 +162,7 @@ func (c *Control) addHealth() {
 		Replica:        c.core.Raft,
 		Clock:          o.Clock,
 		Scripts:        c.core.Scripts,
+		Units:          c.core.Systemd,
 		Host:           c.core.Host,
 		Bonds:          o.Links,
 		Connect:        o.Kernel.Connect,
@@ -247,9 +250,9 @@ func (c *Control) Run(ctx context.Context) error {
 		// The leader's duties.
 		c.leadership.Run,
 		// Addresses, virtual routers and hooks.
-		c.Addresses.Run, c.Addresses.WatchHost, c.Addresses.TestAsStandby, c.takeovers.Run, c.conflicts.Run,
-		c.Routers.Run, c.Fallback.Run,
-		c.routes.Run, c.attacher.Run, c.missing.Run, c.routed.Run,
+		c.Addresses.Run, c.Addresses.WatchHost, c.Addresses.TestAsStandby, c.Addresses.RecordUnreleased,
+		c.takeovers.Run, c.conflicts.Run, c.Routers.Run, c.Fallback.Run,
+		c.routes.Run, c.attacher.Run, c.scriptFiles.Run, c.routed.Run,
 		// The clients' TCP connections.
 		c.Connections.Run, c.Tickler.Run,
 		c.Drills.Run,

@@ -65,6 +65,9 @@ func (c *Control) addHolder() {
 		Fallback:        c.Fallback,
 		Routers:         c.Routers,
 		Scripts:         hook.Handover{Node: c.core.Self.Node, Log: o.Log, Scripts: c.scripts()},
+		Prepared:        c.core.Prepared,
+		Systemd:         c.core.Systemd,
+		Permits:         c.core.Units,
 		Inherited:       c.core.Inherited,
 		GuardedByAll:    c.core.Progress.GuardedByAll,
 		MaxDowntime:     c.core.Renewals.MaxDowntime,
@@ -126,6 +129,7 @@ func (c *Control) addHooks() {
 		Fitness: func(view *state.State) placement.NodeHealth {
 			standby := c.Health.Cluster().Own()
 			standby.Holds = nil // The report may still list a group that the node has just given up.
+			standby.Defers = nil
 			return standby.Health(view)
 		},
 		Triggers:      []*loop.Topic{c.core.Lease.Changes(), &c.Health.HealthChanged},
@@ -141,8 +145,9 @@ func (c *Control) addHooks() {
 		Resumed:       c.core.Adopted,
 		StatusChanged: &c.Outdated,
 	})
-	c.missing = hook.NewMissingScripts(hook.MissingScriptsOptions{
-		Node: c.core.Self.Node, Replica: c.core.Raft, MayRun: c.core.Scripts.MayRun, StatusChanged: &c.Outdated,
+	c.scriptFiles = hook.NewScriptFiles(hook.ScriptFilesOptions{
+		Node: c.core.Self.Node, Replica: c.core.Raft, MayRun: c.core.Scripts.MayRun, Digest: c.options.ScriptDigest,
+		StatusChanged: &c.Outdated,
 	})
 	limitRouting := c.options.Kernel.LimitRouting
 	if !c.core.Fence.Enforced() {
@@ -183,7 +188,9 @@ func (c *Control) reportHolding(report *health.Report) {
 	report.Released = held.Released
 	report.Scripts = map[string]string{}
 	for group, handover := range held.Handovers {
-		report.Scripts[group] = handover.Script()
+		if handover != serving.CleaningUp {
+			report.Scripts[group] = string(handover)
+		}
 	}
 	report.Networks = held.Networks
 	report.Gateways = held.Gateways
@@ -201,7 +208,8 @@ func (c *Control) reportHolding(report *health.Report) {
 	report.ServiceFailures = held.ServiceFailures
 	report.FailsOnLoopback = held.FailsOnLoopback
 	report.Flaps = slices.Concat(held.OnProbation, attach.OnProbation)
-	missing := c.missing.Problems()
+	report.ScriptDigests = c.scriptFiles.Digests()
+	missing := c.scriptFiles.Problems()
 	maps.DeleteFunc(missing, func(group, _ string) bool {
 		// A node that has the group needs the script no more, and must not lose the group over it.
 		return held.Groups == nil || held.Groups[group] != 0 || held.Handovers[group] != serving.NoHandover

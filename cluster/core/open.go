@@ -39,6 +39,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile, metrics promet
 	var err error
 	c.host, err = lease.OpenHost(lease.HostOptions{
 		Clock: c.Clock, Log: c.Log, Kernel: o.Kernel, Alarm: o.Alarms.Addresses, Observer: o.Observer, Dir: o.Dir, Enforced: o.Fence,
+		Permits: o.Permits,
 	})
 	if err != nil {
 		return nil, err

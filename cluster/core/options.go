@@ -34,6 +34,8 @@ type Options struct {
 	Dir          *storage.Dir
 	LogBytes     int             // see consensus.Options
 	Programs     script.Executor // runs scripts; the caller runs it
+	Systemd      platform.Systemd
+	Permits      platform.Permits // of the units that groups have as their service
 	Logger       *slog.Logger
 	Clock        platform.Clock
 	Alarms       platform.Alarms // are set to the end of the lease

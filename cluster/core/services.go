@@ -13,6 +13,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/wire"
 	"vipd/cluster/loop"
+	"vipd/cluster/platform"
 	"vipd/cluster/script"
 	"vipd/cluster/uptime"
 	"vipd/vip"
@@ -45,6 +46,9 @@ type Services struct {
 	Fence       Fence
 	Server      Server
 	Scripts     script.Executor // see [lease.Hooks]
+	Units       Units
+	Systemd     platform.Systemd
+	Prepared    Prepared
 	Fallback    Fallback
 	Host        Host
 	Disk        Disk
@@ -138,6 +142,19 @@ type Server interface {
 	Conflicts() []announce.Conflict
 }
 
+// Units lets the groups' services run; see [lease.Units].
+type Units interface {
+	Permit(unit string) error
+	Revoke(unit string) error
+	Permitted() map[string]lease.UnitPermit
+}
+
+// Prepared keeps the groups whose release script is still to run, across a crash or a power failure.
+type Prepared interface {
+	Load() ([]*state.Group, error)
+	Save([]*state.Group) error
+}
+
 // Fallback lets the groups that permit it pass without a lease; see [lease.Fallback].
 type Fallback interface {
 	AllowWithoutLease(groups []string)
@@ -197,6 +214,9 @@ func (c *Core) Services() Services {
 		Fence:           c.Gate.Fence,
 		Server:          c.server,
 		Scripts:         lease.Hooks{Executor: c.options.Programs, Lease: c.Lease, View: c.View},
+		Units:           &lease.Units{Permits: c.options.Permits, Lease: c.Lease, View: c.View},
+		Systemd:         c.options.Systemd,
+		Prepared:        preparedFile{c.options.Dir},
 		Fallback:        lease.Fallback{Clock: c.Clock, Gate: c.Gate, View: c.View, Status: c.Lease.Status},
 		Host:            c.host.Addresses,
 		Disk:            c.disk,

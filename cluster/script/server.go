@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 )
 
 // Serve is the main function of the process behind a [Helper]. It runs the scripts that the daemon requests on input,
@@ -28,6 +29,7 @@ type server struct {
 	mu        sync.Mutex
 	responses *json.Encoder
 	running   map[uint64]runningScript
+	workers   sync.WaitGroup
 }
 
 // runningScript has the two ways to end the script of a request.
@@ -40,7 +42,7 @@ func newServer(output io.Writer, lease *Lease) *server {
 func (s *server) serve(ctx context.Context, input io.Reader) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer s.lease.End()
+	defer s.killAll()
 	go s.runner.Run(ctx)
 	requests := json.NewDecoder(input)
 	for {
@@ -70,13 +72,13 @@ func (s *server) start(ctx context.Context, r request) {
 	s.mu.Lock()
 	s.running[r.ID] = runningScript{cancel: cancel, endLease: endLease}
 	s.mu.Unlock()
-	go func() {
+	s.workers.Go(func() {
 		defer cancel()
 		defer endLease()
 		result := s.run(ctx, lease, r)
 		result.ID = r.ID
 		s.respond(result)
-	}()
+	})
 }
 
 func (s *server) run(ctx, lease context.Context, r request) response {
@@ -103,6 +105,27 @@ func (s *server) interrupt(r request) {
 		script.endLease()
 	default:
 		script.cancel()
+	}
+}
+
+// killTimeout limits the wait for scripts that have got SIGKILL, because the helper still has to remove the addresses.
+const killTimeout = 100 * time.Millisecond
+
+// killAll kills the running scripts with their children, which could otherwise run beside those of the next daemon.
+func (s *server) killAll() {
+	s.mu.Lock()
+	for _, script := range s.running {
+		script.endLease()
+	}
+	s.mu.Unlock()
+	ended := make(chan struct{})
+	go func() {
+		s.workers.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-time.After(killTimeout):
 	}
 }
 

@@ -112,9 +112,9 @@ func TestDamagedFileIsRejected(t *testing.T) {
 
 func TestUnknownBackupContentIsRejected(t *testing.T) {
 	b := exampleBackup(t)
-	newer := strings.Replace(string(marshal(t, b)), "backup 2", "backup 3", 1)
+	newer := strings.Replace(string(marshal(t, b)), "backup 3", "backup 4", 1)
 	_, err := parseBackup("f", []byte(newer))
-	if err == nil || !strings.Contains(err.Error(), "format 3, but this vipctl supports up to 2") {
+	if err == nil || !strings.Contains(err.Error(), "format 4, but this vipctl supports up to 3") {
 		t.Errorf("a newer format: %v", err)
 	}
 	unknown := strings.Replace(string(marshal(t, b)), `"made"`, `"make"`, 1)

@@ -16,6 +16,7 @@ type checker struct {
 	strict    map[string]bool         // whether each `apart` set is strict
 	links     map[netip.Addr]string   // the `together` set of each link-local address
 	addresses int                     // addresses so far
+	services  int                     // groups with a service so far
 	routes    int                     // routes and rules so far
 }
 
@@ -57,6 +58,10 @@ func check(s *Spec, doc *Document) {
 	if c.addresses > maxAddresses {
 		doc.Add("groups", fmt.Sprintf("there are %d addresses", c.addresses), fmt.Sprintf("use at most %d", maxAddresses))
 	}
+	if len(s.Checks)+c.services > maxChecks {
+		doc.Add("groups", fmt.Sprintf("there are %d checks and %d services", len(s.Checks), c.services),
+			fmt.Sprintf("use at most %d together", maxChecks))
+	}
 	if c.routes > maxRoutes {
 		doc.Add("groups", fmt.Sprintf("there are %d routes and rules", c.routes),
 			fmt.Sprintf("use at most %d", maxRoutes))
@@ -93,11 +98,38 @@ func (c *checker) group(path string, g *state.Group) {
 	if g.Attach != nil {
 		c.script(path+".attach", g.Attach)
 	}
+	c.handover(path, g)
+}
+
+// handover validates the keys that say what happens when a group arrives on a node and leaves it.
+func (c *checker) handover(path string, g *state.Group) {
 	if g.Prepare != nil {
 		c.script(path+".prepare", g.Prepare.Script())
+	} else if g.WaitForToken {
+		c.doc.Add(path+".wait_for_token", "the group has no prepare script that could wait", "add `prepare`, or remove this key")
 	}
 	if g.Release != nil {
 		c.script(path+".release", g.Release.Script())
+	} else if g.SkipLateRelease {
+		c.doc.Add(path+".skip_late_release", "the group has no release script to skip", "add `release`, or remove this key")
+	}
+	if g.Service != "" && !c.doc.Failed(path+".service") {
+		c.services++
+		c.doc.AddError(path+".service", CheckService(g.Service))
+		c.once(path+".service", "service "+g.Service, "put all addresses of the service into one group")
+	}
+	if !g.FallsBack() {
+		return
+	}
+	const remedy = "remove this key or `on_quorum_loss: vrrp`; two hosts need a witness instead"
+	if g.Service != "" {
+		c.doc.Add(path+".service", "without a quorum, the service could run on two hosts", remedy)
+	}
+	if g.Failback == state.FailbackManual {
+		c.doc.Add(path+".failback", "without a quorum, no host can know whether it is stale", remedy)
+	}
+	if g.WaitForToken {
+		c.doc.Add(path+".wait_for_token", "without a quorum, there is no fencing token", remedy)
 	}
 }
 

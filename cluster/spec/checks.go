@@ -38,7 +38,7 @@ func (c *checker) check(path string, check *state.Check) {
 const serviceCheckHasNoScore = "a service check counts only on the holder, so it cannot change which node is preferred"
 
 // kinds names the fields of state.Check that select the kind of check.
-var kinds = []string{"Script", "TCP", "HTTP", "DNS", "Process", "File", "Interface", "Ping", "ARP", "Bond"}
+var kinds = []string{"Script", "TCP", "HTTP", "DNS", "Process", "Unit", "File", "Interface", "Ping", "ARP", "Bond"}
 
 // kindsOf returns the names of the kind fields that are set. A valid check has exactly one.
 func kindsOf(check *state.Check) []string {

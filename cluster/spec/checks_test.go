@@ -156,7 +156,7 @@ func checkWith(lines string) string {
 }
 
 func TestParseRejectsChecks(t *testing.T) {
-	const kinds = "add one of `script`, `tcp`, `http`, `dns`, `process`, `file`, `interface`, `ping`, `arp`, `bond`"
+	const kinds = "add one of `script`, `tcp`, `http`, `dns`, `process`, `unit`, `file`, `interface`, `ping`, `arp`, `bond`"
 	for _, tt := range []struct{ name, in, want string }{
 		{"no kind", checkWith("rise: 2"), "f:2: checks[0]: the check has no kind: " + kinds},
 		{"two kinds", checkWith("process: a\ntcp: h:1"),

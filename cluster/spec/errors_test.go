@@ -28,7 +28,8 @@ const goodAddress = "addresses: [10.0.0.1/24]\n"
 
 const groupKeys = "known keys: name, interface, addresses, priority, priorities, preempt, preempt_delay, " +
 	"link_weight, on_quorum_loss, guard, routed, probe, vrrp, checks, together, apart, nodes, selector, balance, " +
-	"damping, routes, rules, notify, attach, prepare, release, keep_connections, on_shared_failure"
+	"damping, routes, rules, notify, attach, prepare, release, wait_for_token, skip_late_release, service, failback, " +
+	"keep_connections, on_shared_failure"
 
 func TestParseRejects(t *testing.T) {
 	tests := []struct{ name, in, want string }{
@@ -36,6 +37,11 @@ func TestParseRejects(t *testing.T) {
 			"empty", "",
 			"f: groups: there are no groups: list them under `groups:`, or write `groups: []` to serve nothing",
 		},
+		{"service without a quorum", groupWith(goodAddress + "on_quorum_loss: vrrp\nservice: nginx"),
+			"f:6: groups[0].service: without a quorum, the service could run on two hosts: " +
+				"remove this key or `on_quorum_loss: vrrp`; two hosts need a witness instead"},
+		{"service that is a socket", groupWith(goodAddress + "service: ssh.socket"),
+			"f:5: groups[0].service: ssh.socket is not a service: name a unit that ends in .service, which may require other units"},
 		{"only a comment", "# groups\n",
 			"f: groups: there are no groups: list them under `groups:`, or write `groups: []` to serve nothing"},
 		{"no groups key", "{}\n",

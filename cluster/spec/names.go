@@ -24,6 +24,14 @@ var (
 		What:      "an interface name",
 		Remedy:    "use 1 to 15 characters without space, `/` and `:`, as in eth0 or bond0.100",
 	}
+	// UnitName accepts the name of a systemd unit (systemd.unit(5)) that is short enough to be the instance of another.
+	UnitName = Bound{
+		Pattern:   regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9:_.@\\-]*$`),
+		MaxLength: 200,
+		What:      "the name of a unit",
+		Remedy:    "write it as `systemctl status` shows it, such as nginx.service",
+		Parse:     func(text string) (any, error) { return WithUnitType(text), nil },
+	}
 	// Label is the rule for the keys and the values of a node's labels.
 	Label = PlainName("a label")
 )
@@ -35,6 +43,30 @@ func PlainName(what string) Bound {
 		What:    what,
 		Remedy:  "use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first",
 	}
+}
+
+// unitType matches the suffix of a unit's full name.
+var unitType = regexp.MustCompile(`\.(service|socket|target|device|mount|automount|swap|timer|path|slice|scope)$`)
+
+// WithUnitType returns the full name of a unit. As for systemctl, the default type is service.
+func WithUnitType(name string) string {
+	if name == "" || unitType.MatchString(name) {
+		return name
+	}
+	return name + ".service"
+}
+
+// CheckService returns a Problem unless a group could have the unit with this full name as its service.
+func CheckService(unit string) error {
+	switch {
+	case !strings.HasSuffix(unit, ".service"):
+		return Problem{Text: Quoted(unit) + " is not a service", Remedy: "name a unit that ends in .service, which may require other units"}
+	case strings.HasSuffix(unit, "@.service"):
+		return Problem{Text: Quoted(unit) + " is a template", Remedy: "name one of its instances"}
+	case unit == "vipd.service" || strings.HasPrefix(unit, "vipd-"):
+		return Problem{Text: Quoted(unit) + " belongs to vipd itself", Remedy: "name the unit that serves the clients"}
+	}
+	return nil
 }
 
 // CheckPath returns a Problem unless path is absolute and clean. The remedy quotes example.

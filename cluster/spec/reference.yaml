@@ -44,7 +44,7 @@ groups:
   # The priority of the nodes that are not listed in priorities. Default: 100
   priority: 100
   # Whether a node with a higher priority takes the group from its holder. A holder whose prepare
-  # script is running is never preempted. Default: true, or false with prepare
+  # script is running is never preempted. Default: true, or false with prepare or service
   preempt: true
   # How long a node must have had the higher priority before it preempts. Default: 0s
   preempt_delay: 10s
@@ -69,7 +69,7 @@ groups:
   checks:
   - nginx
   - {name: uplink, weight: 30}
-  # What happens while an http, tcp, dns or process check fails on every host. With keep, the holder
+  # What happens while an http, tcp, dns, process or unit check fails everywhere. With keep, the holder
   # goes on serving and status is critical. With release, no node serves, as with keepalived. Other
   # checks, and those with `about: role`, always release. Default: keep, or release with routed or
   # a vrrp section
@@ -108,12 +108,15 @@ groups:
   # Runs on a new holder before it serves the addresses. If the script fails, the next node in line
   # gets the group. The long form also accepts a timeout.
   prepare: /etc/vipd/scripts/promote
-  # Runs on the old holder in a planned move, after it has stopped serving the addresses and before
-  # the new holder runs prepare. The move continues if the script fails.
+  # Runs on the old holder after it has stopped serving the addresses. In a planned move, the new holder
+  # waits for it, whether or not it succeeds.
   release:
     path: /etc/vipd/scripts/demote
     # 1ms to 1h. Default: 30s
     timeout: 10s
+  # After a lost lease, a crash or the deletion of the group, release runs late, with VIPD_LATE=1, and
+  # another host may already hold the group. Skip that if the script changes shared state. Default: false
+  skip_late_release: true
   # Scripts that run when the node's role changes. The addresses do not wait for them.
   notify:
     # The node serves the addresses.
@@ -162,8 +165,23 @@ groups:
     # Default: vrrp.ID, or vrrp6.ID for IPv6, where ID is virtual_router_id
     virtual_mac_name: inside
 
+# These keys need a quorum, and so rule out on_quorum_loss: vrrp.
+- name: db
+  interface: eth0
+  addresses: [192.0.2.20/24]
+  # A systemd unit that runs on the holder, and never on two hosts. Each host lists it under services
+  # in its node file. It starts once the holder has the addresses, and the group moves if it fails.
+  service: redis-server.service
+  # With manual, a former holder may not hold the group again once another host has begun to take it,
+  # until `vipctl readmit`. Use it if the service has data. Default: auto
+  failback: manual
+  prepare: /etc/vipd/scripts/promote
+  # Makes prepare wait until the log names the new holder, so that VIPD_SERIAL is never 0. That takes
+  # an election if the leader has failed too. Default: false
+  wait_for_token: true
+
 # Each node runs the health checks of the groups that it may hold. A check has a name and exactly
-# one of the keys http, dns, tcp, process, script, interface, bond, ping, arp and file.
+# one of the keys http, dns, tcp, process, unit, script, interface, bond, ping, arp and file.
 checks:
 - name: nginx
   # Succeeds if the URL responds with the expected status. The long form accepts:
@@ -218,6 +236,8 @@ checks:
 # number of processes, and full_command matches the whole command line:
 # {name: nginx, quorum: 1, quorum_max: 9, full_command: true}
 - {name: daemon, process: nginx}
+# Succeeds if a systemd unit is active.
+- {name: proxy, unit: nginx.service}
 # Succeeds if the script exits with 0. The long form is {path: ..., args: [a, b]}.
 - {name: custom, script: /etc/vipd/scripts/check}
 # Succeeds if the interface is up and has a carrier.

@@ -47,6 +47,7 @@ var rules = Rules{
 	"checks[].dns.server":     {Default: "127.0.0.1"},
 	"checks[].dns.type":       {OneOf: []any{"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"}, Default: "A"},
 	"checks[].process.quorum": {Min: 0, Max: 65535, Default: 1},
+	"checks[].unit":           UnitName,
 	"checks[].interface":      link,
 	"checks[].ping.interface": link,
 	"checks[].ping.count":     {Min: 1, Max: 20, Default: 3, Remedy: "use 1 to 20 requests per run"},
@@ -103,7 +104,7 @@ var rules = Rules{
 	"groups[].priorities": {Min: 0, Max: 254, Remedy: "use 1 to 254, or 0 for a node that never holds the group"},
 	"groups[].preempt": {Default: func(in Ancestors) any {
 		g := Enclosing[state.Group](in)
-		return g.Prepare == nil || g.Balance // With a prepare script, every move is an outage for as long as it runs.
+		return !g.IsCostlyToMove() || g.Balance
 	}},
 	"groups[].preempt_delay": {Min: time.Duration(0), Max: 1000 * time.Second, Default: time.Duration(0),
 		Remedy: "use 0s to 1000s"}, // as in keepalived
@@ -142,9 +143,13 @@ var rules = Rules{
 
 	"groups[].vrrp.virtual_mac_name": link,
 
-	"groups[].prepare.timeout":  hookTimeout,
-	"groups[].release.timeout":  hookTimeout,
-	"groups[].keep_connections": {Default: false},
+	"groups[].prepare.timeout":   hookTimeout,
+	"groups[].release.timeout":   hookTimeout,
+	"groups[].wait_for_token":    {Default: false},
+	"groups[].skip_late_release": {Default: false},
+	"groups[].service":           UnitName,
+	"groups[].failback":          {OneOf: []any{"auto", string(state.FailbackManual)}, Default: "auto"},
+	"groups[].keep_connections":  {Default: false},
 }
 
 // defaultAbout returns what the failure of a check means if the user has not said so.

@@ -14,6 +14,7 @@ const bounded = `
 checks:
 - {name: c0, http: {url: "http://h/", status: 200}, interval: 1s, timeout: 1s, rise: 1, fall: 1, init_fail: true, reverse: true}
 - {name: c1, process: {name: a, quorum: 1, quorum_max: 70000}}
+- {name: c8, unit: a}
 - {name: c2, interface: eth0}
 - {name: c3, ping: {address: 10.0.0.9, interface: eth0, count: 20, answers: 1}}
 - {name: c4, arp: {address: 10.0.0.9, interface: eth0}}
@@ -32,6 +33,8 @@ groups:
   on_quorum_loss: release
   on_shared_failure: keep
   guard: all
+  service: a
+  failback: auto
   together: a
   apart: {set: b}
   nodes: [n1]

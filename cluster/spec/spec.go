@@ -36,10 +36,12 @@ func Of(view *state.State) Spec { return From(view.Specification()) }
 func From(stored state.Specification) Spec {
 	s := Spec{Revision: stored.Index}
 	for _, g := range stored.Groups {
-		s.Groups = append(s.Groups, *g)
+		s.Groups = append(s.Groups, g.AsWritten())
 	}
 	for _, c := range stored.Checks {
-		s.Checks = append(s.Checks, *c)
+		if !state.IsImplicit(c.Name) {
+			s.Checks = append(s.Checks, *c)
+		}
 	}
 	return s.Normal()
 }
@@ -106,6 +108,9 @@ func addFallbackRouters(groups []state.Group) {
 func withoutDefaults(g *state.Group) {
 	if g.Guard == "all" {
 		g.Guard = state.GuardAll
+	}
+	if g.Failback == "auto" {
+		g.Failback = state.FailbackAuto
 	}
 	if g.OnQuorumLoss == "release" {
 		g.OnQuorumLoss = state.QuorumLossRelease

@@ -28,7 +28,9 @@ func (c *cluster) conditionsWith(tolerance *api.FaultTolerance) condition.List {
 		}
 		for _, name := range c.groupNames {
 			list = append(list, c.groups[name].conditions...)
+			list = append(list, c.staleHosts(name)...)
 		}
+		list = append(list, c.differingScripts()...)
 		list = append(list, c.prefixConditions()...)
 	}
 	var newest time.Time
@@ -52,6 +54,16 @@ func (c *cluster) conditionsWith(tolerance *api.FaultTolerance) condition.List {
 	}
 	list = c.labelDrill(list)
 	list.Sort()
+	return list
+}
+
+// staleHosts returns a condition for each member that would hold a group again if an operator readmitted it.
+func (c *cluster) staleHosts(group string) (list []condition.Condition) {
+	for _, node := range c.State.Assignments[group].Stale {
+		if c.State.Groups[group].Allows(c.State.Nodes[node]) {
+			list = append(list, condition.OfGroup(condition.StaleHost, group, node, ""))
+		}
+	}
 	return list
 }
 

@@ -127,3 +127,15 @@ func TestDeadFrameLink(t *testing.T) {
 		})
 	}
 }
+
+func TestDifferingScript(t *testing.T) {
+	f := newFixture(t, "a", "c")
+	for node, digest := range map[string]string{"a": "1", "b": "2", "c": "1"} {
+		f.report(node).ScriptDigests = map[string]string{"/promote": digest, "/check": "3"}
+	}
+	var details []string
+	for _, problem := range Conditions(f.input()).WithCode(condition.ScriptDiffers) {
+		details = append(details, problem.Detail)
+	}
+	clustertest.Diff(t, "details", []string{"/promote on a and c is not the same as on b"}, details)
+}

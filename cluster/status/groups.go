@@ -144,10 +144,16 @@ func (c *cluster) judgeOutage(g *group) {
 	}
 }
 
-// runningScript describes the prepare or release script that a group is waiting for, or returns "" if there is none.
+// runningScript describes the script, or whatever else, that a group is waiting for. It returns "" if there is none.
 func (c *cluster) runningScript(group string) string {
 	for _, node := range c.nodeNames {
-		if script := c.report(node).Scripts[group]; script != "" && c.isReporting(node) {
+		switch script := c.report(node).Scripts[group]; {
+		case script == "" || !c.isReporting(node):
+		case script == health.AwaitingLog:
+			return "the log to record that " + node + " takes it"
+		case c.report(node).IsChangingUnit(group):
+			return fmt.Sprintf("its service to %s on %s", script, node)
+		default:
 			return fmt.Sprintf("its %s script on %s", script, node)
 		}
 	}
@@ -222,6 +228,8 @@ func (c *cluster) judgeService(g *group) {
 		g.add(condition.ServiceFailing, describeCheck(failing, report), report.Checks[failing].Since)
 	case service.Own.State == check.Failing:
 		g.add(condition.ServiceFailing, describeCheck(service.Check, report), service.Own.Since)
+	case report.IsChangingUnit(g.spec.Name) && report.Scripts[g.spec.Name] != health.CheckingUnit:
+		g.add(condition.GroupDown, fmt.Sprintf("waiting for its service to %s on %s", report.Scripts[g.spec.Name], g.holder), time.Time{})
 	case service.Own.State == check.Starting:
 		g.add(condition.ServiceStarting, service.DescribeOwn(), service.Own.Since)
 	case service.IsUnreachable():
@@ -404,6 +412,7 @@ func (c *cluster) groupStatus(g *group) api.GroupStatus {
 		Next:          []string{},
 		Addresses:     []string{},
 		Pinned:        a.Pinned,
+		Stale:         a.Stale,
 		ServiceChecks: append([]string{}, c.State.ServiceChecks(g.spec)...),
 		Preferred:     g.preferred,
 		Nodes:         g.ranking,

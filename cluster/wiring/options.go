@@ -28,6 +28,8 @@ type Options struct {
 	// Bootstrap reads how this host creates or joins a cluster without a command. It may be nil.
 	Bootstrap func(context.Context) (membership.BootstrapConfig, error)
 	Counters  *metrics.Counters // the daemon's Prometheus metrics
+	// ScriptDigest is [script.Helper.Digest].
+	ScriptDigest func(ctx context.Context, path string) string
 	// IsBooting reports whether the host is still starting its services. It may be nil.
 	IsBooting func() bool
 	// Ready is called once the socket is served.

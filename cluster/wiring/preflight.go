@@ -16,6 +16,7 @@ import (
 // PreflightRequest asks a node about its host before a specification is applied.
 type PreflightRequest struct {
 	Scripts []string `json:"scripts,omitempty"` // scripts that the node would have to run
+	Units   []string `json:"units,omitempty"`   // units that it would have to control
 	// Checks are run once. Slow ones are left out of the result.
 	Checks []state.Check `json:"checks,omitempty"`
 	// Outside lists, by interface, the addresses to probe for hosts outside the cluster.
@@ -28,6 +29,7 @@ type PreflightResult struct {
 	Subnets    map[string][]netip.Prefix `json:"subnets,omitempty"`
 	Interfaces map[string]string         `json:"interfaces"`        // why each interface is unusable, or ""
 	Scripts    map[string]string         `json:"scripts,omitempty"` // why each failing script cannot run
+	Units      map[string]string         `json:"units,omitempty"`   // why each failing unit cannot be controlled
 	Checks     map[string]check.Status   `json:"checks,omitempty"`
 	Outside    map[netip.Addr]string     `json:"outside,omitempty"` // the MAC address of the host that uses each address
 }
@@ -42,7 +44,7 @@ func (r PreflightResult) InterfaceProblem(name string) string {
 
 // Preflight serves a PreflightRequest about this host.
 func (m *Member) Preflight(ctx context.Context, request PreflightRequest) (PreflightResult, error) {
-	result := PreflightResult{Interfaces: map[string]string{}, Scripts: map[string]string{}}
+	result := PreflightResult{Interfaces: map[string]string{}, Scripts: map[string]string{}, Units: map[string]string{}}
 	links, err := m.services.Host.Interfaces()
 	if err != nil {
 		return result, err
@@ -57,6 +59,11 @@ func (m *Member) Preflight(ctx context.Context, request PreflightRequest) (Prefl
 	for _, path := range request.Scripts {
 		if err := m.options.Programs.MayRun(path); err != nil {
 			result.Scripts[path] = err.Error()
+		}
+	}
+	for unit, err := range loop.Parallel(request.Units, func(unit string) error { return m.services.Systemd.Check(ctx, unit) }) {
+		if err != nil {
+			result.Units[unit] = err.Error()
 		}
 	}
 	result.Checks = m.Control.Checks.Once(ctx, request.Checks)

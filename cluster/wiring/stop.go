@@ -30,8 +30,8 @@ func (m *Member) stop(ctx context.Context) {
 func (m *Member) stopDropped(context.Context) { m.Control.Addresses.SetStopping(true) }
 
 func (m *Member) handOverTimeout() time.Duration {
-	for name := range m.ActiveGroups() {
-		if g := m.View().Groups[name]; g != nil && g.Release != nil {
+	for _, g := range m.View().Groups {
+		if g.Release != nil || g.Service != "" {
 			return stopTimeout + releaseTimeout
 		}
 	}
@@ -100,7 +100,7 @@ func (m *Member) announceStop(ctx context.Context, progress api.Progress) error 
 // stopTimeout limits a clean stop. A handover takes milliseconds if another node can take the groups.
 const stopTimeout = 5 * time.Second
 
-// releaseTimeout is the additional time that a stop allows for release scripts. It keeps the whole stop within the
+// releaseTimeout is the additional time that a stop allows for units and release scripts. It keeps the whole stop within the
 // unit's TimeoutStopSec.
 const releaseTimeout = 10 * time.Second
 

@@ -27,7 +27,7 @@ addresses were down, whether other nodes can reach them, and whether the hooks s
 if the group has a check with "about: service".
 
 Clients notice a drill: open connections break. One lease covers everything that a node holds, so all of the holder's
-groups fail over. As in a crash, release scripts do not run.
+groups fail over. As in a partition, the holder's services are killed, and its release scripts run late.
 
 drill refuses to start if the cluster would not survive the failure of the holder. Once it has started, it ends by
 itself, even if vipctl is interrupted. vipctl events marks the failover as a drill, and it does not count as flapping.
@@ -90,6 +90,9 @@ func drillPlanText(plan api.DrillPlan, p paint) string {
 		}
 		if g.Pinned {
 			afterwards += ", no longer pinned"
+		}
+		if g.LeavesStale {
+			afterwards += ", and " + plan.Node + " is stale"
 		}
 		rows[i].cells = []string{g.Name, g.Successor, list(g.Hooks, 0), afterwards}
 	}

@@ -97,7 +97,7 @@ Exit codes: 0 done; 1 refused, failed, or timed out; 2 wrong usage; 3 vipd is no
 		c.applyCommand(), c.rollbackCommand(), c.validateCommand(), c.getCommand(), c.groupCommand(), c.importCommand(),
 		c.profileCommand(), c.schemaCommand(), c.hashPasswordCommand(), c.backupCommand(), c.restoreCommand())
 	group("Operate:",
-		c.moveCommand(), c.drainCommand(), c.undrainCommand(), c.pauseCommand(), c.resumeCommand(),
+		c.moveCommand(), c.drainCommand(), c.undrainCommand(), c.readmitCommand(), c.pauseCommand(), c.resumeCommand(),
 		c.drillCommand(), c.restartHoldCommand(), c.reloadCommand(), c.handOverCommand())
 	group("Manage members:",
 		c.initCommand(), c.tokenCommand(), c.joinCommand(), c.witnessCommand(), c.leaveCommand(),

@@ -86,6 +86,18 @@ preempt_delay if this node has the highest priority.`,
 	}, &r, func(api.None, paint) string { return r.Node + " may hold groups again\n" }, &r.Node)
 }
 
+func (c *ctl) readmitCommand() *cobra.Command {
+	var r api.ReadmitRequest
+	return command(c, &cobra.Command{
+		Use:   "readmit GROUP NODE",
+		Short: "Let a stale host hold a group again",
+		Long: `A former holder of a group with failback: manual is stale from the moment that another host begins
+to take the group. readmit ends that. Run it only after you have brought the host's data up to date,
+because the group may move there at any time afterwards.`,
+		Example: "  vipctl readmit db n1",
+	}, &r, func(api.GroupStatus, paint) string { return r.Node + " may hold " + r.Group + " again\n" }, &r.Group, &r.Node)
+}
+
 func (c *ctl) pauseCommand() *cobra.Command {
 	r := api.PauseRequest{On: true}
 	cmd := command(c, &cobra.Command{

@@ -22,6 +22,7 @@ import (
 	"vipd/cluster/platform"
 	"vipd/cluster/script"
 	"vipd/cluster/status/metrics"
+	"vipd/cluster/unit"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/storage"
 	"vipd/vip/realtime"
@@ -38,6 +39,7 @@ type daemon struct {
 	level   *slog.LevelVar
 	systemd *notifier
 	scripts *script.Helper
+	units   *unit.Systemd
 	alarms  alarms // tell the process behind scripts when the lease ends
 	node    *cluster.Node
 	http    *httpProcess  // nil if the node file configures no HTTP listener
@@ -116,6 +118,7 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 		d.log = logger.With("node", file.Node)
 	}
 	d.scripts = script.NewHelper(policy, helperCommand(alarms, file), d.log)
+	d.units = unit.NewSystemd(d.scripts, file.Services)
 	d.systemd = &notifier{log: d.log}
 	options := d.options(file, access, dir, links)
 	dir.OnSync(options.Counters.DiskSynced)
@@ -156,6 +159,11 @@ func (d *daemon) options(
 	if file.Witness {
 		kernel = platform.Unprivileged(kernel)
 	}
+	var systemd platform.Systemd = platform.NoUnits{}
+	var permits platform.Permits = platform.NoUnits{}
+	if script.RunsUnderSystemd() && !file.Witness {
+		systemd, permits = d.units, unit.PermitDir
+	}
 	var listen netip.Addr
 	var alsoListen []netip.Addr
 	if len(file.Listen) > 0 {
@@ -171,6 +179,8 @@ func (d *daemon) options(
 			Labels:       file.Labels,
 			Fence:        file.Fence == nodefile.FenceNFTables,
 			Programs:     d.scripts,
+			Systemd:      systemd,
+			Permits:      permits,
 			Dir:          dir,
 			Logger:       d.log,
 			Version:      version,
@@ -180,13 +190,14 @@ func (d *daemon) options(
 			Kernel:       kernel,
 			RuntimeStore: runtimeStoreOf(file),
 		},
-		Advertise: file.AdvertisedAt(),
-		Socket:    func() (net.Listener, error) { return api.Listen(file.Socket, access) },
-		Access:    access,
-		Witness:   file.Witness,
-		Links:     links,
-		IsBooting: isBooting,
-		Counters:  metrics.NewCounters(),
+		Advertise:    file.AdvertisedAt(),
+		Socket:       func() (net.Listener, error) { return api.Listen(file.Socket, access) },
+		Access:       access,
+		Witness:      file.Witness,
+		Links:        links,
+		IsBooting:    isBooting,
+		ScriptDigest: d.scripts.Digest,
+		Counters:     metrics.NewCounters(),
 		Bonds: func() ([]bond.Config, error) {
 			current, err := d.flags.loadNodeFile()
 			return current.Bonds, err

@@ -74,6 +74,7 @@ type flags struct {
 	guard          bool
 	cleanUp        bool
 	restoreBonds   bool
+	keep           string
 	printReference bool
 	printMan       bool
 	http           bool
@@ -102,8 +103,8 @@ A new daemon waits for ` + "`vipctl init` or `vipctl join`" + `, or joins by its
 VIPD_TOKEN contains a join token. Membership survives restarts.
 
 On SIGTERM the daemon hands over its groups before it exits. On SIGHUP it rereads the node file: bonds, labels,
-log.level, script_dirs and script_user take effect at once, and other keys at the next start. An invalid file
-changes nothing.
+log.level, script_dirs, script_user and services take effect at once, and other keys at the next start. An
+invalid file changes nothing.
 
 With --witness the daemon only votes, so that a cluster of two hosts survives the loss of one. It needs no
 privileges; ` + "`vipctl witness`" + ` on a host prints the command to run. A witness cannot configure the hosts, but a
@@ -136,6 +137,7 @@ Exit codes: 0 clean stop, 1 failure, 2 usage error, 3 too old for its cluster (i
 		"remove the virtual IPs of a daemon that has exited when its lease ends, and exit; used by the unit")
 	set.BoolVar(&f.restoreBonds, "restore-bonds", false,
 		"create the bonds of the last working configuration, even if the node file is invalid, and exit; used at boot")
+	set.StringVar(&f.keep, "keep", "", "kill `UNIT` when this host's lease for it ends; used by vipd-lease@.service")
 	set.BoolVar(&f.printReference, "print-reference", false, "print a node file that documents every key, and exit")
 	set.BoolVar(&f.printMan, "print-man", false, "print the manual page and exit")
 	set.BoolVar(&f.http, "http", false, "run the HTTP listener; the daemon starts this process itself")
@@ -166,6 +168,8 @@ func execute(cmd *cobra.Command, f flags, stdout, stderr io.Writer) error {
 		return serveHelper(ctx, f.dataDir, stdout, stderr)
 	case f.rootHelper != "":
 		return script.ServeRoot(ctx, f.rootHelper)
+	case f.keep != "":
+		return keep(ctx, f.keep, stderr)
 	case f.cleanUp:
 		return cleanUp(f, stderr)
 	case f.restoreBonds:

@@ -51,6 +51,7 @@ func (d *daemon) apply(ctx context.Context, progress api.Progress) (api.Reloaded
 	next.Log.Level = file.Log.Level
 	next.ScriptDirs = file.ScriptDirs
 	next.ScriptUser = file.ScriptUser
+	next.Services = file.Services
 	next.Labels = file.Labels
 	next.Bonds = file.Bonds
 	next.Cluster = file.Cluster
@@ -67,6 +68,7 @@ func (d *daemon) apply(ctx context.Context, progress api.Progress) (api.Reloaded
 		result.Changes = append(result.Changes, change)
 	}
 	d.scripts.Allow(policy)
+	d.units.Allow(file.Services)
 	d.node.SetLabels(file.Labels)
 	_ = d.level.UnmarshalText([]byte(file.Log.Level)) // Load has validated the level.
 	d.running = next

@@ -65,8 +65,45 @@ func TestLongMailGuide(t *testing.T) {
 	relay.expect("cat /var/mail/root", regexp.MustCompile("Subject: host2 now holds web"))
 }
 
-func TestLongHooksGuide(t *testing.T) {
-	formForGuide(t).page("docs/guides/hooks.md").follow()
+const servicesGuide = "docs/guides/services.md"
+
+func TestLongServiceGuide(t *testing.T) {
+	s := formForGuide(t)
+	s.document(servicesGuide, "## Example: nginx").follow()
+	s.hosts[1].run("vipctl drill --yes web")
+	s.hosts[1].expect("systemctl is-active nginx || true", regexp.MustCompile("^inactive"))
+}
+
+// A primary that returns after a failover has lost rows. It must not get the address back when the new primary reboots.
+func TestLongPostgreSQLGuide(t *testing.T) {
+	s := formForGuide(t)
+	s.document(servicesGuide, "## Example: PostgreSQL").follow()
+	s.Timeout = waitTimeout
+	s.each(func(h *host) { h.run("systemctl disable nftables") })
+	first, second := s.hosts[0], s.hosts[1]
+	const (
+		psql       = "runuser -u postgres -- psql -Atc "
+		count      = psql + "'select count(*), pg_is_in_recovery() from rows'"
+		hasAddress = "ip -o address | grep -qF 192.168.1.100/"
+	)
+	first.run(psql + "'create table rows as select generate_series(1, 100)'")
+	second.expect(count, regexp.MustCompile(`^100\|t`))
+
+	first.powerOff()
+	second.run("until " + hasAddress + "; do sleep .1; done; " + psql + "'insert into rows select generate_series(101, 1000)'")
+	first.boot()
+	first.expect("vipctl status || true", regexp.MustCompile("host1 may not hold db again"))
+	second.run("! vipctl drain --dry-run host2")
+	second.reboot()
+	second.run("until " + hasAddress + "; do sleep .1; done")
+	second.expect(count, regexp.MustCompile(`^1000\|f`))
+	if events := second.run("vipctl events"); strings.Contains(events, "host2 → host1") {
+		s.Errorf("the stale host has had the group:\n%s", events)
+	}
+
+	s.document(servicesGuide, "## Bring a former primary back").follow()
+	second.run("vipctl status --wait && " + psql + "'insert into rows values (0)' && vipctl move db host1")
+	first.expect(count, regexp.MustCompile(`^1001\|f`))
 }
 
 func TestLongPrometheusGuide(t *testing.T) {

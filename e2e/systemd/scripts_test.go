@@ -20,13 +20,14 @@ const stuckGroup = `groups:
 - {name: web, interface: eth0, addresses: [192.168.1.100/24], prepare: {path: /etc/vipd/scripts/stuck, timeout: 1h}}
 `
 
-// Hooks that run as root have the same freedom as under keepalived, because they run outside the daemon's sandbox. The
-// status shows the output of a hook that fails.
+// Hooks that run as root have the same freedom as under keepalived, because they run outside the daemon's sandbox. They
+// need no D-Bus daemon. The status shows the output of a hook that fails.
 func TestScriptsAsRoot(t *testing.T) {
 	s := newScenario(t, debian, builtPackage(t))
 	h := s.hosts[0]
 	s.hosts = s.hosts[:1]
 	h.boot()
+	h.run("systemctl mask --now dbus.socket dbus systemd-logind")
 	h.run("mkdir -p /data /etc/vipd/scripts && apt install ./vipd_*.deb")
 	h.input("cat >/etc/vipd/vipd.yaml", "script_user: root\n")
 	h.input("cat >/etc/systemd/system/demo.service",
@@ -42,6 +43,8 @@ func TestScriptsAsRoot(t *testing.T) {
 
 	h.input("install /dev/stdin /etc/vipd/scripts/up", "#!/bin/sh\necho no disk >&2; exit 3\n")
 	h.run("vipctl drain --force host1 && vipctl undrain host1 && until vipctl status | grep 'no disk'; do sleep .1; done")
+
+	h.testRootChecks()
 
 	// A release script runs at a reboot too, although systemd refuses to start ordinary units then.
 	h.input("install /dev/stdin /etc/vipd/scripts/down", "#!/bin/sh\ntouch /root/released\n")
@@ -75,4 +78,21 @@ func TestScriptsAsRoot(t *testing.T) {
 // isRunning returns a shell command that succeeds if some process sleeps for the given number of seconds.
 func isRunning(seconds string) string {
 	return `grep -qsaP '^sleep\x00` + seconds + `\x00' /proc/[0-9]*/cmdline`
+}
+
+// replicaCheck fails by hand, because only another user may enter the directory with the marker. It also needs root's home.
+const replicaCheck = "#!/bin/sh\n[ -e ~/.marker ] && ! [ -e /srv/db/standby.signal ]\n"
+
+// testRootChecks tests that a check which runs as root gives the same answer as in root's shell, and that a unit check follows its unit.
+func (h *host) testRootChecks() {
+	h.run("touch /root/.marker; install -d -m 700 -o nobody /srv/db; touch /srv/db/standby.signal")
+	h.input("install -m 700 /dev/stdin /etc/vipd/scripts/primary", replicaCheck)
+	h.input("vipctl apply --force -f -", `groups:
+- {name: web, interface: eth0, addresses: [192.168.1.100/24], checks: [primary, demo]}
+checks: [{name: primary, script: /etc/vipd/scripts/primary}, {name: demo, unit: demo, about: role}]
+`)
+	const hasAddress = "ip -o address | grep -qF 192.168.1.100/"
+	h.run("systemctl start demo; until vipctl checks | grep 'primary.*failing'; do sleep .1; done; while " + hasAddress + "; do sleep .1; done")
+	h.run("rm /srv/db/standby.signal; until " + hasAddress + "; do sleep .1; done")
+	h.run("systemctl stop demo; while " + hasAddress + "; do sleep .1; done; vipctl checks | grep 'demo.service is inactive'")
 }

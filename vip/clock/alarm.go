@@ -42,9 +42,13 @@ func (a *Alarm) File() *os.File { return a.timer.file }
 // Set makes the alarm ring no later than a time of [Now], instead of at the previous one. The alarm is up to an eighth
 // of the wait early; see [TimeoutWithin]. Delaying the caller does not delay the alarm.
 func (a *Alarm) Set(by int64) error {
-	start := read(unix.CLOCK_BOOTTIME) // read first, so that a delay between the readings makes the alarm earlier
-	wait := TimeoutWithin(time.Duration(by - Now()))
-	return a.timer.set(unix.TFD_TIMER_ABSTIME, unix.NsecToTimespec(start+max(int64(wait), 0)))
+	return a.timer.set(unix.TFD_TIMER_ABSTIME, unix.NsecToTimespec(bootTimeBefore(by)))
+}
+
+// bootTimeBefore returns a time of CLOCK_BOOTTIME that comes no later than a time of [Now].
+func bootTimeBefore(by int64) int64 {
+	start := read(unix.CLOCK_BOOTTIME) // read first, so that a delay between the readings makes the result earlier
+	return start + max(int64(TimeoutWithin(time.Duration(by-Now()))), 0)
 }
 
 // Remaining returns the time until the alarm rings. It returns 0 if the alarm has rung, was never set or is closed.

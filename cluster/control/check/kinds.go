@@ -23,6 +23,8 @@ func (m *Monitor) runFuncOf(c state.Check, connect ConnectFunc) runFunc {
 		return dnsRunner(*c.DNS)
 	case c.Process != nil:
 		return processRunner(c.Process)
+	case c.Unit != "":
+		return unitRunner(m.opts.Units, c.Unit, c.Timeout)
 	case c.File != "":
 		return fileRunner(c.File)
 	case c.Ping != nil:

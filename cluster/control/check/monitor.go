@@ -30,6 +30,7 @@ type Options struct {
 	Clock   platform.Clock
 	Replica consensus.Replica // has the specification
 	Scripts script.Executor
+	Units   Units
 	Host    Host
 	Bonds   Bonds
 	Connect ConnectFunc

@@ -53,6 +53,9 @@ func Timeout(view *state.State, groups []string) time.Duration {
 	return Duration(view.Profile) + longestStart + testTime(view, groups) + settleTimeout
 }
 
+// unitStartTimeout is systemd's default for TimeoutStartSec.
+const unitStartTimeout = 90 * time.Second
+
 // startTime returns how long a new holder may take to prepare a group and to start its service.
 func startTime(view *state.State, g *state.Group) (longest time.Duration) {
 	for _, name := range view.ServiceChecks(g) {
@@ -60,6 +63,9 @@ func startTime(view *state.State, g *state.Group) (longest time.Duration) {
 	}
 	if g.Prepare != nil {
 		longest += g.Prepare.Timeout
+	}
+	if g.Service != "" {
+		longest += unitStartTimeout
 	}
 	return longest
 }

@@ -182,10 +182,12 @@ func (c Cluster) HolderOf(group string) (holder string) {
 }
 
 // HolderToTest is HolderOf, except that it returns no other node while this one is cut off from the group's network. A check that
-// failed meanwhile would count against the holder as soon as the link is back.
+// failed meanwhile would count against the holder as soon as the link is back. Nor is a holder tested while systemd
+// starts or stops its unit.
 func (c Cluster) HolderToTest(group string) string {
 	holder := c.HolderOf(group)
-	if g := c.State.Groups[group]; holder != c.Self && g != nil && c.Own().IsCutOff(g) {
+	g := c.State.Groups[group]
+	if (holder != c.Self && g != nil && c.Own().IsCutOff(g)) || c.Report(holder).IsChangingUnit(group) {
 		return ""
 	}
 	return holder

@@ -25,6 +25,7 @@ func (r Report) encode() []byte {
 	}
 	r.InUse = FirstFew(r.InUse)
 	r.Scripts = FirstFew(r.Scripts)
+	r.ScriptDigests = FirstFew(r.ScriptDigests)
 	r.AttachFailed = FirstFew(r.AttachFailed)
 	r.ServiceFailures = FirstFew(r.ServiceFailures)
 	r.Conditions = r.Conditions[:min(len(r.Conditions), maxListed)]

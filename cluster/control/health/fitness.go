@@ -34,7 +34,7 @@ func (r Report) hasOnlyChecks(view *state.State) bool {
 		}
 	}
 	problems := len(r.GroupProblems) + len(r.Avoided) + len(r.Blackholed) + len(r.NoIPv6) + len(r.Ports) +
-		len(r.IsolatedOn) + len(r.NoTraffic) + len(r.Degraded) + len(r.LosesFrames) + len(r.BadCables)
+		len(r.IsolatedOn) + len(r.NoTraffic) + len(r.Degraded) + len(r.LosesFrames) + len(r.BadCables) + len(r.Defers)
 	return problems == 0 && !r.Disk.Hangs
 }
 
@@ -61,6 +61,9 @@ func (r Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 		if problem := r.GroupProblems[name]; problem != "" {
 			h.Ineligible[name] = problem
 		}
+		if reason := r.Defers[name]; reason != "" {
+			h.Unknown[name] = reason
+		}
 		blackhole, found := r.Blackholed[name]
 		// The group may have been assigned to a node that cannot learn of it, and only gets it if this one yields.
 		isHandingOver := blackhole.For > 0 && r.Holds[name] != 0
@@ -71,7 +74,7 @@ func (r Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 		default:
 			h.Damped[name] = blackhole.Why
 		}
-		r.scoreInterfaces(g, h)
+		r.scoreInterfaces(g, r.Holds[name] != 0 && view.Catalog().Sticky[name] != nil, h)
 		if r.Disk.Hangs {
 			h.Damped[name] = "its disk hangs"
 		}
@@ -118,14 +121,21 @@ func (r Report) scoreLinks(g *state.Group, h placement.NodeHealth) {
 	}
 }
 
-func (r Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
+// scoreInterfaces leaves a sticky group with its holder for as long as no other node can take it; see shared_fault.go.
+func (r Report) scoreInterfaces(g *state.Group, sticks bool, h placement.NodeHealth) {
 	for _, address := range g.Addresses {
 		name := address.Interface
 		problem, reported := r.Interfaces[name]
 		if !reported {
 			h.Unknown[g.Name] = "it has not reported on interface " + name + " yet"
 		}
-		if problem != "" && h.Ineligible[g.Name] == "" {
+		switch {
+		case sticks && slices.Contains(r.JustFailed, name):
+			continue
+		case sticks && problem != "":
+			h.Refused[g.Name] = problem
+			continue
+		case problem != "" && h.Ineligible[g.Name] == "":
 			h.Ineligible[g.Name] = problem
 		}
 		if slices.Contains(r.NoIPv6, name) && address.Prefix.Addr().Is6() {

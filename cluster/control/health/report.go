@@ -35,7 +35,7 @@ type Report struct {
 	Holds map[string]uint64 `json:"holds,omitempty"`
 	// Released maps each group that the node has just handed over to the time since then.
 	Released map[string]time.Duration `json:"released,omitempty"`
-	// Scripts has the groups that are waiting for a script on the node, with its name: "prepare" or "release".
+	// Scripts has the groups that are waiting for something on the node: "prepare", "release", or one of the constants below.
 	Scripts map[string]string `json:"scripts,omitempty"`
 	// Routers has the node's virtual routers, by group.
 	Routers map[string]RouterStatus `json:"routers,omitempty"`
@@ -61,6 +61,8 @@ type Report struct {
 	Untested []string `json:"untested,omitempty"`
 	// FailsOnLoopback lists the groups in Untested whose service is failing on the node's loopback address right now.
 	FailsOnLoopback []string `json:"fails_on_loopback,omitempty"`
+	// Defers has the reason for each group that the node does not take yet; see shared_fault.go.
+	Defers map[string]string `json:"defers,omitempty"`
 	// Flaps lists the groups that the node has lost too often to be preferred for them.
 	Flaps []string `json:"flaps,omitempty"`
 	// Blackholed has the groups that were unreachable while the node held them.
@@ -81,6 +83,8 @@ type Report struct {
 	NoTraffic map[string]int `json:"no_traffic,omitempty"`
 	// NoUplink has the interfaces on a bridge whose uplinks are down, with the reason. IsolatedOn has them too.
 	NoUplink map[string]string `json:"no_uplink,omitempty"`
+	// JustFailed lists the interfaces whose failure does not count against the holder of a sticky group yet.
+	JustFailed []string `json:"just_failed,omitempty"`
 	// NoIPv6 lists the interfaces that groups need for IPv6, but on which it is disabled.
 	NoIPv6 []string `json:"no_ipv6,omitempty"`
 	// Ports maps each interface that is a port of a bridge or bond to that master.
@@ -142,12 +146,27 @@ type Report struct {
 
 	// Conditions has the problems that are only displayed.
 	Conditions []condition.Condition `json:"conditions,omitempty"`
+	// ScriptDigests identifies the text of each prepare and check script, by path.
+	ScriptDigests map[string]string `json:"script_digests,omitempty"`
 	// InUse maps each new address that the node should hold, but another host has, to that host (see [Cluster.HostOf]).
 	InUse map[string]string `json:"in_use,omitempty"`
 	// ServiceFailures has the groups whose service did not work while the node held them.
 	ServiceFailures map[string]ServiceFailure `json:"service_failures,omitempty"`
 	// AttachFailed has the groups that the node holds and whose attach script fails. See [state.Group.Attach].
 	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
+}
+
+// What a group can wait for besides a script.
+const (
+	AwaitingLog  = "log"
+	CheckingUnit = "check" // The unit may be running already.
+	StartingUnit = "start"
+	StoppingUnit = "stop"
+)
+
+// IsChangingUnit reports whether systemd is starting or stopping a group's service on the node.
+func (r Report) IsChangingUnit(group string) bool {
+	return slices.Contains([]string{CheckingUnit, StartingUnit, StoppingUnit}, r.Scripts[group])
 }
 
 // Disk describes the disk of a node's data directory.

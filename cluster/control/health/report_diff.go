@@ -64,6 +64,7 @@ func (r Report) withoutProgress() Report {
 	r.NeighborTests = nil
 	r.LateHellos = nil
 	r.Frames = nil
+	r.ScriptDigests = nil
 	r.DeadLinks = nil
 	r.Paused = false
 	r.StartupWait = false

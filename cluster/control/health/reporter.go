@@ -66,6 +66,8 @@ type Reporter struct {
 	basis        Cluster // from which the last report was composed
 	last         wire.Report
 	repeatAt     time.Time // the next tick
+	recheckAt    time.Time // zero unless the last report changes by itself before the next tick
+	shared       sharedFaults
 	flaps        placement.Flaps
 	ipv6         ipv6Switches
 	uplinkLostAt map[string]time.Time // by interface
@@ -97,10 +99,13 @@ const restFactor = 5
 // Run publishes reports until ctx ends.
 func (r *Reporter) Run(ctx context.Context) error {
 	loop.Run(ctx, r.wake, func() time.Duration {
-		if loop.Woken(r.outdated) || r.isOutdatedBy(r.opts.Replica.View()) || r.isRepetitionDue() {
+		if loop.Woken(r.outdated) || r.isOutdatedBy(r.opts.Replica.View()) || r.isRepetitionDue() || r.isRecheckDue() {
 			began := time.Now()
 			r.report()
 			loop.Sleep(ctx, min(restFactor*time.Since(began), r.basis.State.Profile.Renew))
+		}
+		if !r.recheckAt.IsZero() {
+			return min(time.Until(r.recheckAt), time.Until(r.repeatAt))
 		}
 		return time.Until(r.repeatAt)
 	})
@@ -133,6 +138,10 @@ func (r *Reporter) isOutdatedBy(view *state.State) bool {
 }
 
 func (r *Reporter) isRepetitionDue() bool { return !time.Now().Before(r.repeatAt) }
+
+func (r *Reporter) isRecheckDue() bool {
+	return !r.recheckAt.IsZero() && !time.Now().Before(r.recheckAt)
+}
 
 // report composes a report, stores it for the local components, and sends it if that is due.
 func (r *Reporter) report() {
@@ -181,6 +190,11 @@ func (r *Reporter) compose(cluster Cluster) Report {
 	}
 	if err := r.addInterfaces(&report, view.Catalog().ByInterface); err != nil {
 		report.Unfit = "it cannot read its interfaces: " + err.Error()
+	}
+
+	r.recheckAt = time.Time{}
+	if isTemporary := r.shared.update(cluster, &report); isTemporary {
+		r.recheckAt = time.Now().Add(recheckInterval)
 	}
 
 	report.Blackholed = r.blackholed(cluster, report)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"vipd/cluster/control/serving"
 	"vipd/cluster/core/state"
 	"vipd/cluster/script"
 )
@@ -18,14 +19,20 @@ type Handover struct {
 	Scripts script.Executor // must run them under the lease, like [lease.Hooks]
 }
 
-// Prepare runs a group's prepare script to completion. token is the fencing token, or 0 if there is none yet.
-func (h Handover) Prepare(ctx context.Context, g *state.Group, token uint64) error {
-	return h.run(ctx, "prepare", g, g.Prepare, fmt.Sprint("VIPD_SERIAL=", token))
+// Prepare runs a group's prepare script to completion.
+func (h Handover) Prepare(ctx context.Context, g *state.Group, arrival serving.Arrival) error {
+	return h.run(ctx, "prepare", g, g.Prepare, fmt.Sprint("VIPD_SERIAL=", arrival.Token), "VIPD_LAST_HOLDER="+arrival.LastHolder)
 }
 
 // Release runs a group's release script to completion.
 func (h Handover) Release(ctx context.Context, g *state.Group) error {
-	return h.run(ctx, "release", g, g.Release)
+	return h.run(ctx, "release", g, g.Release, "VIPD_LATE=0")
+}
+
+// ReleaseLate is Release for a group that another node may be holding already.
+func (h Handover) ReleaseLate(ctx context.Context, g *state.Group) error {
+	h.Log = h.Log.With("late", true)
+	return h.run(ctx, "release", g, g.Release, "VIPD_LATE=1")
 }
 
 func (h Handover) run(ctx context.Context, name string, g *state.Group, hook *state.Hook, env ...string) error {

@@ -24,6 +24,7 @@ type transition struct {
 	generation uint64
 	// tokenPending marks a MASTER whose takeover is not in the Raft log yet.
 	tokenPending bool
+	lastHolder   string // for MASTER; see [serving.Arrival]
 	reason       string
 	priority     int // the node's effective priority for the group
 
@@ -47,11 +48,15 @@ func (in roleInput) transition(g *state.Group) transition {
 	t := transition{
 		role:       roleMaster,
 		generation: a.Generation,
+		lastHolder: in.active.LastHolders[g.Name],
 		reason:     a.Reason.String(),
 		priority:   placement.EffectivePriority(g, in.node, in.fitness),
 	}
+	isStarting := in.active.Handovers[g.Name] == serving.Checking || in.active.Handovers[g.Name] == serving.Starting
 	_, serving := in.active.Groups[g.Name]
 	switch {
+	case serving && isStarting:
+		t.role = roleUnknown // The script may rely on the service.
 	case !serving:
 		t.role, t.reason = in.standbyRole(g)
 	case in.active.WithoutLease:

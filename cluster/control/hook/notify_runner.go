@@ -227,6 +227,7 @@ func notifyEnv(node string, g *state.Group, t transition) []string {
 		"VIPD_PREVIOUS="+string(t.previous),
 		"VIPD_SERIAL="+strconv.FormatUint(t.generation, 10),
 		"VIPD_REASON="+strings.ReplaceAll(t.reason, "\x00", " "), // the reason may quote a script's output
+		"VIPD_LAST_HOLDER="+t.lastHolder,
 		"VIPD_PRIORITY="+strconv.Itoa(t.priority),
 		"VIPD_SKIPPED="+strconv.Itoa(t.skipped),
 	)

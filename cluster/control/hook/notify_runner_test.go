@@ -63,7 +63,7 @@ func TestNotifyEnvironment(t *testing.T) {
 	master := transition{role: roleMaster, previous: roleBackup, generation: 7, reason: "b failed", priority: 120}
 	clustertest.Diff(t, "environment", []string{
 		"VIPD_GROUP=web", "VIPD_NODE=a", "VIPD_INTERFACE=eth0", "VIPD_ADDRESSES=10.0.0.1/24", "VIPD_STATE=MASTER",
-		"VIPD_PREVIOUS=BACKUP", "VIPD_SERIAL=7", "VIPD_REASON=b failed", "VIPD_PRIORITY=120", "VIPD_SKIPPED=0",
+		"VIPD_PREVIOUS=BACKUP", "VIPD_SERIAL=7", "VIPD_REASON=b failed", "VIPD_LAST_HOLDER=", "VIPD_PRIORITY=120", "VIPD_SKIPPED=0",
 	}, notifyEnv("a", notified("web"), master))
 }
 

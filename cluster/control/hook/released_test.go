@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/control/serving"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/script"
@@ -29,7 +30,7 @@ func TestVariablesOfFormerReleases(t *testing.T) {
 		return "", nil
 	}
 	handover := Handover{Node: "a", Log: clustertest.Quiet(), Scripts: s}
-	frozen.Must(t, handover.Prepare(t.Context(), g, 7))
+	frozen.Must(t, handover.Prepare(t.Context(), g, serving.Arrival{Token: 7}))
 	frozen.Must(t, handover.Release(t.Context(), g))
 	add("notify", notifyEnv("a", g, transition{}))
 	add("attach", groupEnv("a", g))

@@ -281,7 +281,7 @@ func (d *decider) preemption(set []*state.Group, holder Candidate, ranking []Can
 	for _, g := range set {
 		a := d.state.Assignments[g.Name]
 		isPinned := a.Pinned && holder.Deficit <= a.Deficit
-		isPreparing := d.health[holder.Node].Scripts[g.Name] == "prepare"
+		isPreparing := d.health[holder.Node].Scripts[g.Name] != ""
 		if isPinned || isPreparing {
 			return state.Move{}
 		}

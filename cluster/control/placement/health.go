@@ -36,7 +36,7 @@ type NodeHealth struct {
 	// Flapping names the groups that the node has lost repeatedly; see [Flaps]. The effect is that of Damped, except
 	// that the node still takes over from a less healthy one.
 	Flapping []string
-	// Scripts names the script that each group is waiting for on the node: "prepare" or "release".
+	// Scripts says what each group is waiting for on the node, such as "prepare".
 	Scripts map[string]string
 	// Suspect is the reason why the node may keep its groups but cannot acquire more, typically an overdue report.
 	Suspect string

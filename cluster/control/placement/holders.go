@@ -79,18 +79,26 @@ func (p *Holders) of(set []*state.Group) []string {
 // evaluateSet rates a node for a `together` set. A node is only as good for the set as for the set's worst group.
 // Messages are worded from the point of view of g, which must be in the set.
 func (p *Holders) evaluateSet(n *state.Node, h NodeHealth, set []*state.Group, g *state.Group) Candidate {
-	worst := p.applyApart(evaluate(n, h, g), g)
+	worst := p.evaluate(n, h, g)
 	for _, member := range set {
 		if member == g {
 			continue
 		}
-		c := p.applyApart(evaluate(n, h, member), member)
+		c := p.evaluate(n, h, member)
 		if c.Why != "" && c.Why != worst.Why {
 			c.Why = forSetMember(c.Why, member.Name)
 		}
 		worst = worse(worst, c)
 	}
 	return worst
+}
+
+// evaluate rates a node for a single group, given where the groups are and have been.
+func (p *Holders) evaluate(n *state.Node, h NodeHealth, g *state.Group) Candidate {
+	if a := p.state.Assignments[g.Name]; a != nil && a.IsStale(n.Name) {
+		return Candidate{Node: n.Name, Cause: state.NodeExcluded, Why: "it is stale, because another host has taken the group since"}
+	}
+	return p.applyApart(evaluate(n, h, g), g)
 }
 
 // applyApart adds the effect of g's `apart` set (anti-affinity) to a candidate.

@@ -40,6 +40,12 @@ func Rehearse(ctx context.Context, s *state.State, h Health, node string) (durin
 	if err != nil {
 		return nil, nil, err
 	}
+	for name, a := range failed.Assignments {
+		if a.Use.Node == node && a.Holder != "" {
+			taking := state.Taking{Group: name, Replaces: a.Use.ID}
+			failed, _ = failed.Apply(failed.Index, state.Command{Take: &state.Take{Node: a.Holder, Groups: []state.Taking{taking}}})
+		}
+	}
 	returned := *failed
 	returned.Nodes = s.Nodes
 	afterwards, err = Simulate(ctx, failed, &returned, h)

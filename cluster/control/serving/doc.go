@@ -5,6 +5,7 @@
 //
 //   - plan.go decides which addresses to claim, and which of the granted ones the node may hold.
 //   - handover.go orders the prepare script, serving and the release script.
+//   - unit.go starts and stops a group's service.
 //   - takeover.go works out what has to be written to the Raft log and the history.
 //
 // service_failures.go, script_runs.go and refusals.go remember what has failed here, and standby.go tests a service without its group.

@@ -106,7 +106,11 @@ func TestFailedPrepareGivesTheGroupUp(t *testing.T) {
 	s := sceneWithHooks(t)
 	s.endScript(errors.New("no database"))
 	s.expectStep("after the failure")
-	s.expectClaim("after the failure", lease.None, false)
+	s.expectScript("release")
+	s.expectClaim("during release", lease.Leave, true)
+	s.endScript(nil)
+	s.expectStep("after release")
+	s.expectClaim("after release", lease.None, false)
 	why := map[string]string{"web": "its prepare script failed: no database"}
 	status := s.reconciler.Status()
 	clustertest.Diff(t, "ineligible", why, status.Ineligible)
@@ -130,15 +134,22 @@ func TestLosingTheLeaseWaitsForNoScript(t *testing.T) {
 	s.expectStep("during prepare")
 	s.reconciler.scripts.workers.Wait() // returns only if the script is killed
 	s.step()
+	s.expectScript("late release")
 	clustertest.Diff(t, "conditions", 0, len(s.reconciler.Status().Conditions))
 
 	s.grantAssigned()
 	s.expectStep("with a new lease")
+	clustertest.Diff(t, "handovers", map[string]Handover{"web": Releasing}, s.reconciler.Active().Handovers)
+	s.endScript(nil)
+	s.expectStep("after the late release")
 	s.expectScript("prepare")
 	s.endScript(nil)
 	s.expectStep("after prepare", addFirst...)
 	s.gate.Shut()
 	s.expectStep("while serving", removeFirst...)
+	s.expectScript("late release")
+	s.endScript(nil)
+	s.step()
 	clustertest.Diff(t, "idle", true, s.reconciler.isIdle)
 }
 

@@ -28,7 +28,8 @@ func (r *Reconciler) recordTakeovers(cluster health.Cluster, o observation, p pl
 		node:          o.node,
 		waiting:       p.allocation.Waiting,
 		served:        served,
-		preparing:     r.handovers.groupsIn(preparing),
+		preparing:     r.handovers.groupsIn(waiting, preparing),
+		leaving:       p.leaving,
 		downtimeSince: r.opts.MaxDowntime,
 		quorumLoss:    r.opts.LastLoss(),
 		heldElsewhere: o.heldElsewhere,
@@ -61,7 +62,8 @@ func yieldReasons(cluster health.Cluster, groups map[string]*state.Group) func(g
 	}
 }
 
-// noteReleases records the groups that worked on this node until this step. served has those that stay.
+// noteReleases records the groups that worked on this node until this step. served has those that stay. A group with a
+// service has stopped working before its unit has.
 func (r *Reconciler) noteReleases(o observation, served []state.Holding) {
 	loss := r.opts.LastLoss()
 	wasStalled := loss.Until == 0 && loss.Why.Cause == state.DaemonStalled && !r.Active().WithoutLease
@@ -76,7 +78,7 @@ func (r *Reconciler) noteReleases(o observation, served []state.Holding) {
 	defer r.mu.Unlock()
 	for name := range released {
 		isFit := o.fitness.Ineligible[name] == "" && o.fitness.Refused[name] == ""
-		if g := o.groups[name]; g != nil && isFit && !o.hasFailingCheck(g) {
+		if g := o.groups[name]; g != nil && g.Service == "" && isFit && !o.hasFailingCheck(g) {
 			r.releasedAt[name] = o.now
 		}
 	}

@@ -35,6 +35,10 @@ type observation struct {
 	suspended map[string]bool
 	// scripts has the groups whose prepare or release script is running.
 	scripts map[string]Handover
+	// served has the groups that were served after the previous step.
+	served map[string]uint64
+	// usedByUnits has the addresses on whose grants a unit relies.
+	usedByUnits map[netip.Addr]bool
 	// granted has the addresses that a quorum grants to this node.
 	granted map[netip.Addr]lease.Grant
 	// challenged has the granted addresses that the newly assigned holder is waiting for.
@@ -64,7 +68,26 @@ func (o observation) isFitFor(g *state.Group) bool {
 	return healthy && !o.self.Drained && g.Excludes(o.self) == ""
 }
 
-func (o observation) onDeadLink(a state.Address) bool { return o.deadLinks[a.Interface] }
+// onDeadLink reports whether the node should drop an address at once. The holder of a sticky group goes by its fitness instead,
+// because the other hosts may share the fault.
+func (o observation) onDeadLink(a state.Address) bool {
+	if !o.deadLinks[a.Interface] {
+		return false
+	}
+	g := o.view.GroupOf(a.Prefix.Addr())
+	return g == nil || o.served[g.Name] == 0 || o.view.Catalog().Sticky[g.Name] == nil
+}
+
+// permitsScripts reports whether the prepare and release scripts of a group may run now.
+func (o observation) permitsScripts(g *state.Group) bool {
+	_, fallsBack := o.fallback[g.Name]
+	return fallsBack || o.countGranted(g) == len(g.Addresses)
+}
+
+// hasFailed reports whether a group's clients are without service on this node, so that nothing should delay its move for long.
+func (o observation) hasFailed(g *state.Group) bool {
+	return o.failsClients(g) || o.hasFailingCheck(g) || o.suspended[g.Name] || slices.ContainsFunc(g.Addresses, o.onDeadLink)
+}
 
 func (o observation) isChallenged(a state.Address) bool { return o.challenged[a.Prefix.Addr()] }
 
@@ -207,7 +230,7 @@ func (p *planner) claimGroups(o observation, result *plan) {
 				Address: address.Prefix.Addr(), Generation: o.view.Assignments[name].Generation, Rank: rank,
 				Yield: yields,
 			}
-			if o.onDeadLink(address) && o.scripts[name] == NoHandover && g.Release == nil {
+			if o.onDeadLink(address) && o.scripts[name] == NoHandover && g.Release == nil && g.Service == "" {
 				// No client can reach the address here. Generation 0 lets another link's claim to the same
 				// link-local address take precedence. A script must end first, because it relies on the grant.
 				result.claims = append(result.claims, claim{
@@ -255,10 +278,10 @@ func (p *planner) holderMayNotHaveClaimed(o observation, group string, address s
 // it keeps what it has until the next holder claims it. So does an assigned holder that has become ineligible. One that
 // only refuses the group keeps its rank, because [lease.Want.Yield] puts it last.
 func rankFor(o observation, g *state.Group) int {
-	if !o.mayHoldGroups() || o.suspended[g.Name] {
+	a := o.view.Assignments[g.Name]
+	if !o.mayHoldGroups() || o.suspended[g.Name] || a.IsStale(o.node) {
 		return lease.None
 	}
-	a := o.view.Assignments[g.Name]
 	place := a.Place(o.node)
 	linksWork := !slices.ContainsFunc(g.Addresses, o.onDeadLink)
 	paused := o.view.Paused != nil
@@ -270,6 +293,8 @@ func rankFor(o observation, g *state.Group) int {
 		return place
 	case a.Holder != "" || a.IsNew() || paused || place >= 0:
 		return lease.Leave
+	case a.Last == o.node && a.Reason.Cause.IsNodeFailure() && o.view.Catalog().Sticky[g.Name] != nil && o.isFitFor(g):
+		return lease.Leave // The node was taken for dead, and would stop a service that is about to be assigned to it again.
 	}
 	return lease.None // the leader has decided that no node should hold the group
 }
@@ -289,7 +314,7 @@ func partialGrantOf(o observation, g *state.Group, previous partialGrant) (parti
 
 // claimRemovedAddresses adds the claims to addresses that have been removed from the specification. The holder keeps
 // the grant, without serving the address, until all members know of the removal. Otherwise a successor that has not
-// learned of it yet would take the address over.
+// learned of it yet would take the address over. A unit that relies on the grant gets the time to stop cleanly.
 func (p *planner) claimRemovedAddresses(o observation, result *plan) {
 	if len(p.ages.removed) == 0 {
 		return
@@ -297,7 +322,7 @@ func (p *planner) claimRemovedAddresses(o observation, result *plan) {
 	knownToAll := o.guardedByAll(o.view.SpecIndex)
 	for address := range p.ages.removed {
 		want := lease.Want{Address: address.Prefix.Addr(), Rank: lease.Leave}
-		if _, granted := o.granted[want.Address]; !granted || knownToAll || !o.mayHoldGroups() {
+		if _, granted := o.granted[want.Address]; !granted || (!o.usedByUnits[want.Address] && (knownToAll || !o.mayHoldGroups())) {
 			want.Rank = lease.None
 			delete(p.ages.removed, address)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -96,6 +97,9 @@ type Options struct {
 	Fallback    Fallback
 	Routers     *vrrprouter.Manager
 	Scripts     Scripts
+	Prepared    Prepared
+	Systemd     platform.Systemd
+	Permits     Permits
 	// Inherited are the addresses that the previous process guarded, sorted.
 	Inherited []netip.Addr
 	// GuardedByAll reports whether all other live members know the specification with this index.
@@ -125,8 +129,12 @@ type ActiveGroups struct {
 	// Groups has the groups with at least one address on this host, and the generations of their assignments. It is
 	// nil until the reconciler has decided what happens to the addresses of the previous process.
 	Groups map[string]uint64
-	// Handovers has the groups that are waiting for a script on this node. They are not served.
-	Handovers    map[string]Handover
+	// Handovers has the groups that are waiting for something on this node. Only those that wait for their unit are also in Groups.
+	Handovers map[string]Handover
+	// LastHolders has [Arrival.LastHolder] for the groups with hooks.
+	LastHolders map[string]string
+	takings     map[string]uint64 // see handovers
+
 	WithoutLease bool // the groups are served in the quorum-loss fallback
 	Stopping     bool // the node is releasing all groups
 }
@@ -142,23 +150,27 @@ type Reconciler struct {
 	kernelEvent   chan struct{} // receives when the kernel reports a change of addresses or links
 
 	// Only the goroutine of Run uses these.
-	relevant   relevantGroups
-	planner    planner
-	handovers  *handovers
-	retries    int       // consecutive steps in which the kernel refused an address
-	restoredAt time.Time // when an address that another program had removed was last put back
+	relevant        relevantGroups
+	planner         planner
+	handovers       *handovers
+	lastHolders     map[string]string
+	leaseAcquiredAt uptime.Instant // as of the previous step
+	retries         int            // consecutive steps in which the kernel refused an address
+	restoredAt      time.Time      // when an address that another program had removed was last put back
 	// suspended has the groups that were backing off from a failed prepare script in the previous step.
 	suspended map[string]bool
 
-	takeovers *takeoverTracker
-	scripts   *scriptRuns
-	services  *serviceFailures
-	standby   standbyTests
-	stopping  atomic.Bool
+	takeovers  *takeoverTracker
+	scripts    *scriptRuns
+	units      *unitJobs
+	unreleased *unreleasedFile
+	services   *serviceFailures
+	standby    standbyTests
+	stopping   atomic.Bool
 
 	mu         sync.Mutex
 	active     ActiveGroups
-	isIdle     bool // the last step left no virtual IP on the host and no script running
+	isIdle     bool // the last step left no virtual IP on the host and no handover unfinished
 	refusals   backoffs
 	releasedAt map[string]uptime.Instant // by group that this node has recently handed over
 	movedLinks map[string]bool           // links whose addresses have to be announced again
@@ -168,19 +180,23 @@ type Reconciler struct {
 func NewReconciler(opts Options) *Reconciler {
 	triggers := append([]*loop.Topic{&opts.Routers.Changed, opts.Health.HealthChanged.Later()}, opts.Triggers...)
 	wake := loop.Subscribe(triggers...)
+	unreleased, left := openUnreleasedFile(opts.Prepared, opts.Log)
 	r := &Reconciler{
-		opts:        opts,
-		wake:        wake,
-		kernelEvent: make(chan struct{}, 1),
-		planner:     planner{ages: addressAges{inherited: opts.Inherited}},
-		handovers:   newHandovers(),
-		takeovers:   newTakeoverTracker(),
-		scripts:     newScriptRuns(opts.Scripts, opts.Clock, wake),
-		services:    newServiceFailures(),
-		standby:     standbyTests{groups: map[string]*loopbackTest{}},
-		refusals:    newBackoffs(maxRefusalBackoff),
-		movedLinks:  map[string]bool{},
-		releasedAt:  map[string]uptime.Instant{},
+		opts:            opts,
+		wake:            wake,
+		kernelEvent:     make(chan struct{}, 1),
+		planner:         planner{ages: addressAges{inherited: opts.Inherited}},
+		handovers:       newHandovers(left, rand.Uint64()>>1),
+		leaseAcquiredAt: uptime.Never,
+		unreleased:      unreleased,
+		units:           newUnitJobs(opts, func() { loop.Wake(wake); opts.StatusChanged.Notify() }),
+		takeovers:       newTakeoverTracker(),
+		scripts:         newScriptRuns(opts.Scripts, opts.Clock, wake),
+		services:        newServiceFailures(),
+		standby:         standbyTests{groups: map[string]*loopbackTest{}},
+		refusals:        newBackoffs(maxRefusalBackoff),
+		movedLinks:      map[string]bool{},
+		releasedAt:      map[string]uptime.Instant{},
 	}
 	for _, adopted := range opts.Server.OnHost() {
 		r.movedLinks[adopted.Interface] = true // the announcer only defends addresses that it has announced
@@ -191,6 +207,7 @@ func NewReconciler(opts Options) *Reconciler {
 // Run reconciles until ctx ends. It then removes all addresses, unless they are kept for a restart.
 func (r *Reconciler) Run(ctx context.Context) error {
 	defer r.scripts.shutdown()
+	defer func() { r.units.shutdown(r.opts.RestartHold.Kept()) }()
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
 	for {
@@ -234,6 +251,12 @@ func (r *Reconciler) WatchHost(ctx context.Context) error {
 	return r.opts.Host.Watch(ctx, r.kernelEvent)
 }
 
+// RecordUnreleased keeps the list of release scripts that a crash would leave on disk, until ctx ends.
+func (r *Reconciler) RecordUnreleased(ctx context.Context) error {
+	r.unreleased.run(ctx)
+	return nil
+}
+
 // SetStopping makes the node hand over all its groups and claim no more, or ends that.
 func (r *Reconciler) SetStopping(stopping bool) {
 	r.stopping.Store(stopping)
@@ -253,7 +276,7 @@ func (r *Reconciler) LinksChanged(links []string) {
 
 // Clear removes all virtual IPs from the host. It must not be called while Run is running.
 func (r *Reconciler) Clear() {
-	active := ActiveGroups{SpecIndex: r.Active().SpecIndex, Stopping: r.stopping.Load()}
+	active := ActiveGroups{SpecIndex: r.Active().SpecIndex, Stopping: r.stopping.Load(), Handovers: r.handovers.inProgress()}
 	r.publish(active, nil, r.opts.Server.Serve(nil))
 }
 
@@ -268,7 +291,7 @@ func (r *Reconciler) Active() ActiveGroups {
 func (r *Reconciler) ActiveChanged() *loop.Topic { return &r.activeChanged }
 
 // HasReleasedAll reports whether [Reconciler.SetStopping] has had its full effect: the node has withdrawn its claims, the host
-// has no virtual IP, and no prepare or release script is running.
+// has no virtual IP, and neither a script nor a unit is running.
 func (r *Reconciler) HasReleasedAll() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -282,7 +305,7 @@ func (r *Reconciler) Unrecorded(view *state.State) *state.Command {
 	}
 	moves := r.takeovers.unrecorded(view, r.opts.Self.Node, r.opts.Clock.Now())
 	if len(moves) == 0 {
-		return nil
+		return r.take(view) // This comes second, so that the prepare script gets its fencing token.
 	}
 	return &state.Command{Assign: &state.Assign{Moves: moves}}
 }
@@ -305,12 +328,14 @@ func (r *Reconciler) step() (settled bool) {
 		r.resumeAdopted(view)
 	}
 	for _, result := range r.scripts.collect(view) {
-		r.handovers.scriptExited(result.group, result.err == nil)
+		r.handovers.scriptExited(result.group, result.exit())
 		r.opts.StatusChanged.Notify()
 	}
 
 	o := r.observe(cluster)
 	o.withheld = withheld
+	var hasUnit map[string]bool
+	hasUnit, o.usedByUnits = r.units.inUse()
 	// The node claims a group by its own report, which has to learn that a backoff has ended.
 	if !maps.Equal(o.suspended, r.suspended) {
 		r.suspended = o.suspended
@@ -322,19 +347,27 @@ func (r *Reconciler) step() (settled bool) {
 	p := r.planner.plan(o)
 	owned := r.opts.Routers.Sync(cluster, p.allocation, o.fallback)
 	actions := r.handovers.step(handoverInput{
-		view:    view,
-		node:    o.node,
-		owned:   vrrprouter.OnVirtualMACs(view, owned),
-		leaving: p.leaving,
+		view:           view,
+		node:           o.node,
+		owned:          vrrprouter.OnVirtualMACs(view, owned),
+		leaving:        p.leaving,
+		wasInterrupted: r.leaseAcquiredAt < o.leaseAcquiredAt && o.leaseAcquiredAt != uptime.Never,
+		isGranted:      o.permitsScripts,
+		hasUnit:        hasUnit,
 	})
+	r.leaseAcquiredAt = o.leaseAcquiredAt
 	update := r.execute(o, p, actions)
+	unitHandovers := r.executeUnits(cluster.Own(), o, p, actions.serve, update)
 
 	if update.Complete && o.fallback == nil {
 		r.recordTakeovers(cluster, o, p, actions.serve)
 	}
 	r.noteReleases(o, actions.serve)
 	// This follows recordTakeovers, because subscribers call Unrecorded.
-	active := ActiveGroups{SpecIndex: view.SpecIndex, WithoutLease: o.fallback != nil, Stopping: o.stopping}
+	active := ActiveGroups{
+		SpecIndex: view.SpecIndex, WithoutLease: o.fallback != nil, Stopping: o.stopping,
+		Handovers: r.allHandovers(unitHandovers), LastHolders: r.lastHolders, takings: maps.Clone(r.handovers.takings),
+	}
 	r.publish(active, actions.serve, update)
 	r.opts.Routers.FinishStopped(cluster)
 	r.announceAgain(actions.serve)
@@ -359,6 +392,7 @@ func (r *Reconciler) observe(cluster health.Cluster) observation {
 		deadLinks:       map[string]bool{},
 		suspended:       r.scripts.suspended(),
 		scripts:         r.handovers.inProgress(),
+		served:          r.Active().Groups,
 		fallback:        r.opts.Fallback.Priorities(),
 		granted:         r.opts.Gate.Granted(),
 		challenged:      r.opts.Lease.Challenged(),
@@ -397,35 +431,10 @@ func heldElsewhere(cluster health.Cluster, group string, after uptime.Instant) b
 	return false
 }
 
-// execute carries out a plan. The order matters: a release script starts only after its addresses are gone.
-func (r *Reconciler) execute(o observation, p plan, actions handoverActions) lease.Update {
-	for _, group := range actions.abort {
-		r.scripts.abort(group)
-	}
-	r.opts.Lease.Claim(p.wants(func(group string) bool { return r.handovers.retains(o.groups[group]) }))
-	update := r.opts.Server.Serve(addressesOf(actions.serve...))
-	if update.Restored {
-		r.restoredAt = time.Now()
-	}
-	r.recordRefusals(actions.serve, update.Outcome)
-	for _, g := range actions.prepare {
-		var token uint64
-		if a := o.view.Assignments[g.Name]; a.Holder == o.node && o.fallback == nil {
-			token = a.Generation
-		}
-		r.scripts.startPrepare(g, token)
-	}
-	for _, g := range actions.release {
-		r.scripts.startRelease(g, o.failsClients(g) || o.hasFailingCheck(g))
-	}
-	return update
-}
-
-// publish makes the result of an update visible to other goroutines. It fills in the groups and the handovers of after.
+// publish makes the result of an update visible to other goroutines. It fills in the groups of after.
 func (r *Reconciler) publish(after ActiveGroups, served []state.Holding, update lease.Update) {
 	before := r.Active()
 	after.Groups = map[string]uint64{}
-	after.Handovers = r.handovers.inProgress()
 	isPresent := func(a state.Address) bool { return update.Has(a.Prefix.Addr()) }
 	for _, h := range served {
 		_, wasActive := before.Groups[h.Group]

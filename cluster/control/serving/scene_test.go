@@ -115,6 +115,9 @@ func (s *scene) start() {
 		GuardedByAll: guardedByAll,
 		Triggers:     []*loop.Topic{&s.gate.Changed, s.raft.Commits()},
 		Scripts:      fakeScripts{s},
+		Prepared:     noRecords{},
+		Systemd:      platform.NoUnits{},
+		Permits:      noRecords{},
 		LinkHealth: func(name string) bond.Health {
 			s.linkLookups++
 			return bond.Health{Link: cmp.Or(s.lowerLinks[name], name), Dead: s.deadLinks[name]}
@@ -245,11 +248,24 @@ func (l fakeLease) MarkUsed(ips []netip.Addr) {
 
 type fakeScripts struct{ *scene }
 
-func (f fakeScripts) Prepare(ctx context.Context, _ *state.Group, _ uint64) error {
+func (f fakeScripts) Prepare(ctx context.Context, _ *state.Group, _ Arrival) error {
 	return f.run(ctx, "prepare")
 }
 
 func (f fakeScripts) Release(ctx context.Context, _ *state.Group) error { return f.run(ctx, "release") }
+
+func (f fakeScripts) ReleaseLate(ctx context.Context, _ *state.Group) error {
+	return f.run(ctx, "late release")
+}
+
+// noRecords stands for a previous process that has left neither a script to run nor a unit.
+type noRecords struct {
+	Prepared
+	Permits
+}
+
+func (noRecords) Load() ([]*state.Group, error)          { return nil, nil }
+func (noRecords) Permitted() map[string]lease.UnitPermit { return nil }
 
 func (f fakeScripts) run(ctx context.Context, name string) error {
 	f.scriptStarted <- name

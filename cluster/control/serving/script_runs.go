@@ -21,23 +21,23 @@ import (
 // maxPrepareBackoff is the longest time before a node retries a prepare script that keeps failing.
 const maxPrepareBackoff = 30 * time.Second
 
-// releaseAfterFailure limits a release script on a node that has become ineligible. Clients are already without service
-// then, and the script may well hang on whatever has failed.
+// releaseAfterFailure limits a release script, and the stop of a unit, on a node that has become ineligible. Clients are already
+// without service then, and either may well hang on whatever has failed.
 const releaseAfterFailure = 2 * time.Second
 
 var (
-	errReleaseTooSlow = fmt.Errorf("it may take only %v after a failed check", releaseAfterFailure)
+	errReleaseTooSlow = fmt.Errorf("it may take only %v while clients are without service", releaseAfterFailure)
 	errGroupLost      = errors.New("this node no longer holds the group")
 	errStopped        = errors.New("the daemon stopped")
 )
 
-// Scripts runs the scripts that a handover waits for. Both methods return when the script has exited, and kill it if
-// ctx ends. They return [script.ErrLeaseEnded] if the end of the lease has killed it.
+// Scripts runs a group's prepare and release scripts. Each method returns when the script has exited, and kills it if
+// ctx ends. It returns [script.ErrLeaseEnded] if the end of the lease has killed it.
 type Scripts interface {
-	// Prepare runs g.Prepare. token is the fencing token, or 0 if the Raft log does not name this node yet.
-	Prepare(ctx context.Context, g *state.Group, token uint64) error
-	// Release runs g.Release.
-	Release(ctx context.Context, g *state.Group) error
+	Prepare(context.Context, *state.Group, Arrival) error
+	Release(context.Context, *state.Group) error
+	// ReleaseLate runs the release script without the lease.
+	ReleaseLate(context.Context, *state.Group) error
 }
 
 // scriptRuns runs prepare and release scripts in the background, and remembers how they failed.
@@ -65,6 +65,16 @@ type scriptResult struct {
 	err  error
 }
 
+func (r scriptResult) exit() exit {
+	switch {
+	case r.err == nil:
+		return succeeded
+	case errors.Is(r.err, context.Canceled):
+		return killed
+	}
+	return failed
+}
+
 // scriptFailure is the last failure of a script. It counts until the script succeeds on this node or is replaced, or the
 // verdict ends.
 type scriptFailure struct {
@@ -85,10 +95,16 @@ func newScriptRuns(scripts Scripts, clock platform.Clock, exited chan<- struct{}
 	}
 }
 
-func (s *scriptRuns) startPrepare(g *state.Group, token uint64) {
+// startPrepare calls first in the background, and then runs the script.
+func (s *scriptRuns) startPrepare(g *state.Group, arrival Arrival, first func()) {
 	s.start(scriptKey{g.Name, Preparing}, g.Prepare, func(ctx context.Context) error {
-		return s.scripts.Prepare(ctx, g, token)
+		first()
+		return s.scripts.Prepare(ctx, g, arrival)
 	})
+}
+
+func (s *scriptRuns) startLateRelease(g *state.Group) {
+	s.start(scriptKey{g.Name, Releasing}, g.Release, func(ctx context.Context) error { return s.scripts.ReleaseLate(ctx, g) })
 }
 
 func (s *scriptRuns) startRelease(g *state.Group, afterFailure bool) {
@@ -135,6 +151,15 @@ func (s *scriptRuns) abort(group string) {
 	}
 }
 
+// hurry kills a group's script unless it ends as quickly as a release script after a failure has to.
+func (s *scriptRuns) hurry(group string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if cancel := s.cancels[group]; cancel != nil {
+		time.AfterFunc(releaseAfterFailure, func() { cancel(errReleaseTooSlow) })
+	}
+}
+
 // shutdown kills all scripts and waits for them.
 func (s *scriptRuns) shutdown() {
 	s.mu.Lock()
@@ -155,7 +180,7 @@ func (s *scriptRuns) collect(view *state.State) []scriptResult {
 		switch {
 		case result.err == nil, view.Groups[result.group] == nil:
 			s.forget(result.scriptKey)
-		case !errors.Is(result.err, context.Canceled):
+		case result.exit() == failed:
 			s.failures[result.scriptKey] = scriptFailure{
 				hook: result.hook, reason: result.err.Error(), at: time.Now(),
 				probation: s.failures[result.scriptKey].probation.Failed(view.Assignments[result.group].Generation, s.clock.Now()),

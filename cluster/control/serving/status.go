@@ -62,6 +62,7 @@ func (r *Reconciler) Status() Status {
 	r.services.addTo(&s, cluster)
 	r.standby.addTo(&s, cluster)
 	r.scripts.addTo(&s, cluster.State, node)
+	r.units.addTo(&s, cluster.State, node)
 	s.Conditions = append(r.conflicts(), s.Conditions...)
 	var foreign []ForeignAddress
 	foreign, s.Networks = r.ForeignAddresses()

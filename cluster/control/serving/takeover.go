@@ -47,6 +47,8 @@ type takeoverInput struct {
 	served  []state.Holding
 	// preparing has the groups that are granted in full and wait for their prepare script.
 	preparing []string
+	// leaving has the groups that a successor has claimed, or that are being handed over for another reason.
+	leaving map[string]bool
 	// downtimeSince returns an upper bound for the time since a failed node last served its groups.
 	downtimeSince func(node string) time.Duration
 	// quorumLoss is this node's last loss of quorum.
@@ -105,9 +107,9 @@ func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.followAddresses(in)
-	waiting := map[string]bool{}
+	isWaiting := map[string]bool{}
 	for _, h := range in.waiting {
-		waiting[h.Group] = true
+		isWaiting[h.Group] = true
 		if t.waitingSince[h.Group] == 0 {
 			t.waitingSince[h.Group] = in.now
 		}
@@ -118,7 +120,7 @@ func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 		isServed[group] = false
 	}
 	for _, h := range in.served {
-		if !waiting[h.Group] && len(h.Addresses) == len(in.view.Groups[h.Group].Addresses) {
+		if !isWaiting[h.Group] && len(h.Addresses) == len(in.view.Groups[h.Group].Addresses) {
 			isServed[h.Group] = true
 		}
 	}
@@ -143,7 +145,7 @@ func (t *takeoverTracker) update(in takeoverInput) []Takeover {
 		}
 		delete(t.tenures, group)
 	}
-	maps.DeleteFunc(t.waitingSince, func(group string, _ uptime.Instant) bool { return !waiting[group] })
+	maps.DeleteFunc(t.waitingSince, func(group string, _ uptime.Instant) bool { return !isWaiting[group] })
 	return confirmed
 }
 
@@ -234,7 +236,9 @@ func (t *tenure) update(in takeoverInput, served bool) (Takeover, bool) {
 	}
 	a := in.view.Assignments[t.Group]
 	if a.Holder != in.node {
-		if a.Generation != t.Generation && a.Generation != t.supersededBy {
+		if in.leaving[t.Group] { // The successor is not overdue, but waits for a unit to stop.
+			t.supersededAt, t.supersededBy = 0, 0
+		} else if a.Generation != t.Generation && a.Generation != t.supersededBy {
 			t.supersededAt = in.now
 			t.supersededBy = a.Generation
 		}

@@ -12,7 +12,8 @@ import (
 
 // Hooks is the only way in which the other tiers run scripts. It runs a group's prepare and release scripts under the
 // lease: no grant of the group is given back while such a script runs, and the script is killed before a grant expires. The
-// scripts of a group that this host may serve without a lease need no grant either.
+// scripts of a group that this host may serve without a lease need no grant, and neither does a late release script,
+// which has VIPD_LATE=1.
 type Hooks struct {
 	script.Executor
 	Lease *Lease
@@ -35,18 +36,31 @@ func (h Hooks) Exec(ctx context.Context, c script.Command) (output string, err e
 		return h.Executor.Exec(ctx, c)
 	}
 	g := view.Groups[c.Variable("VIPD_GROUP")]
+	if c.Variable("VIPD_LATE") == "1" {
+		if !mayRunLate(g, c) {
+			return "", fmt.Errorf("%s may run only under its group's lease", c.Path)
+		}
+		return h.Executor.Exec(ctx, c)
+	}
 	if g == nil {
 		return "", script.ErrLeaseEnded
 	}
 	ips := g.IPs()
 	c.Leased = slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !h.Lease.gate.permitsWithoutLease(ip) })
 	if c.Leased {
-		if !h.Lease.scripts.begin(ips) {
+		if !h.Lease.holds.scripts.begin(ips) {
 			return "", script.ErrLeaseEnded
 		}
-		defer h.Lease.endScript(ips)
+		defer h.Lease.holdEnded()
+		defer h.Lease.holds.scripts.end(ips)
 	}
 	return h.Executor.Exec(ctx, c)
+}
+
+// mayRunLate reports whether c is a release script that may run without a lease. g is nil if the group has been deleted.
+func mayRunLate(g *state.Group, c script.Command) bool {
+	isItsRelease := g != nil && g.Release != nil && g.Release.Path == c.Path && slices.Equal(g.Release.Args, c.Args)
+	return c.Variable("VIPD_HOOK") == "release" && (g == nil || (isItsRelease && !g.SkipLateRelease))
 }
 
 // isOnlyAHook reports whether the specification uses a program as a prepare or release script, and for nothing else.

@@ -15,6 +15,7 @@ type HostOptions struct {
 	Log      *slog.Logger
 	Kernel   platform.Kernel
 	Alarm    platform.Alarm // see [FenceOptions]
+	Permits  platform.Permits
 	Observer Observer
 	Dir      *storage.Dir
 	// Enforced is false on a node with `fence: none`.
@@ -41,6 +42,7 @@ func OpenHost(o HostOptions) (*Host, error) {
 	if err := h.open(); err != nil {
 		return nil, errors.Join(err, h.Close(true))
 	}
+	h.settleUnits()
 	return h, nil
 }
 

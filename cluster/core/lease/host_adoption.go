@@ -68,7 +68,7 @@ func (h *Host) takeHold() (hold storage.RestartHold, mayAdopt bool, err error) {
 // adopt takes over the addresses that are still on the host and still pass the fence. That may be fewer than hold
 // lists, if the data directory was restored from a copy. After an error the caller cleans up as after a crash.
 func (h *Host) adopt(hold storage.RestartHold, fence platform.Fence) error {
-	adopted := &Adopted{RestartHold: hold}
+	adopted := &Adopted{RestartHold: hold, permits: map[string]platform.Permit{}}
 	if err := json.Unmarshal(hold.LeaseState, &adopted.Client); err != nil {
 		return fmt.Errorf("decode the lease: %w", err)
 	}

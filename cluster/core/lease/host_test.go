@@ -72,7 +72,8 @@ func newHostOptions(t *testing.T) (HostOptions, *fakeKernel) {
 	clock := newFakeClock()
 	kernel := newFakeKernel(t, clock)
 	return HostOptions{
-		Clock: clock, Log: clustertest.Quiet(), Kernel: kernel, Alarm: &fakeAlarm{}, Observer: NoObserver{}, Dir: dir, Enforced: true,
+		Permits: platform.NoUnits{},
+		Clock:   clock, Log: clustertest.Quiet(), Kernel: kernel, Alarm: &fakeAlarm{}, Observer: NoObserver{}, Dir: dir, Enforced: true,
 	}, kernel
 }
 

@@ -9,7 +9,7 @@ import (
 	"vipd/cluster/uptime"
 )
 
-// Lease is this node's own lease. It performs the actions of a [promise.MemberClient] on the Gate and the scripts (lease_actions.go).
+// Lease is this node's own lease. It performs the actions of a [promise.MemberClient] on the Gate and the holds (lease_actions.go).
 // A revoked address stays granted until the host cannot serve it any more; release.go decides when that is.
 //
 // Its exported methods are safe for concurrent use. Those of leaseStatus never wait for a step.
@@ -17,7 +17,7 @@ type Lease struct {
 	*leaseStatus
 
 	gate     *Gate
-	scripts  *scriptHolds
+	holds    *holds
 	steps    *stepper
 	observer Observer
 	revoked  chan struct{} // there are revoked addresses to block in the fence
@@ -42,7 +42,7 @@ func newLease(o Options, shared sharedParts, id promise.LeaseID, predecessor *sa
 	l := &Lease{
 		leaseStatus: &leaseStatus{clock: o.Clock, log: o.Log, changed: shared.changed, status: Status{AcquiredAt: uptime.Never}},
 		gate:        o.Gate,
-		scripts:     newScriptHolds(o.Gate, o.ScriptAlarm, o.Log),
+		holds:       newHolds(o.Gate, o.ScriptAlarm, o.Log),
 		steps:       shared.steps,
 		observer:    o.Observer,
 		revoked:     make(chan struct{}, 1),
@@ -50,7 +50,8 @@ func newLease(o Options, shared sharedParts, id promise.LeaseID, predecessor *sa
 		client:      promise.NewMemberClient(o.Self.Node, newClient(o, id, predecessor)),
 	}
 	if adopted := o.RestartHold.Adopted; adopted != nil {
-		l.scripts.setDeadline(uptime.Instant(adopted.Until))
+		l.holds.setDeadline(uptime.Instant(adopted.Until))
+		l.adoptUnits(adopted)
 	}
 	return l
 }

@@ -46,15 +46,15 @@ func byKind(actions []promise.ClientAction) (a clientActions) {
 func (l *Lease) performOnce(a clientActions) (feedback promise.Batch[promise.ClientEvent]) {
 	if len(a.revoked) > 0 {
 		l.gate.Revoke(a.revoked)
-		l.scripts.revoke(a.revoked)
+		l.holds.each(func(s *scriptHolds) { s.revoke(a.revoked) })
 		l.removing = append(l.removing, a.revoked...)
 		loop.Wake(l.revoked)
 	}
 	if len(l.removing) > 0 {
-		l.scripts.shorten(l.client.GrantedUntil)
+		l.holds.each(func(s *scriptHolds) { s.shorten(l.client.GrantedUntil) })
 	}
 	if a.deadline != nil {
-		l.scripts.setDeadline(*a.deadline)
+		l.holds.setDeadline(*a.deadline)
 		l.gate.renewRevoked(l.client.GrantedUntil)
 		l.gate.SetDeadline(*a.deadline)
 	}
@@ -75,7 +75,7 @@ func (l *Lease) performOnce(a clientActions) (feedback promise.Batch[promise.Cli
 func (l *Lease) refreshTimeouts(now uptime.Instant) {
 	if left := l.gate.Deadline().Sub(now); left > l.ordinary && now.Sub(l.refreshedAt) > left/4 {
 		l.refreshedAt = now
-		l.scripts.refresh()
+		l.holds.each((*scriptHolds).refresh)
 		l.gate.refresh()
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"vipd/cluster/uptime"
 )
 
-// This file decides when the grant of a revoked address goes back to the voters, who may then grant it to another node. No script
-// may rely on the grant any more, and one of two things must be true:
+// This file decides when the grant of a revoked address goes back to the voters, who may then grant it to another node. No script or
+// unit may rely on the grant any more, and one of two things must be true:
 //
 //   - The address is fenced. That is the usual and the faster way.
 //   - The address is gone from the host, and no fence still passes it. That is the only way with `fence: none`, or while the fence
@@ -38,9 +38,8 @@ func (l *Lease) blockRevoked() {
 	l.release(l.isFenced)
 }
 
-// endScript releases the addresses that were kept only for a script, which has ended.
-func (l *Lease) endScript(held []netip.Addr) {
-	l.scripts.end(held)
+// holdEnded releases the addresses that were kept only for a script or a unit.
+func (l *Lease) holdEnded() {
 	loop.Wake(l.revoked)
 	l.gate.Changed.Notify() // Without a fence, the Server has to confirm the removal again.
 }
@@ -57,7 +56,7 @@ func (l *Lease) release(isSafe func(netip.Addr) bool) {
 // takeReleasable returns the events that release revoked addresses, and forgets those addresses. Only a step may call it.
 func (l *Lease) takeReleasable(isSafe func(netip.Addr) bool) (removed promise.Batch[promise.ClientEvent]) {
 	l.removing = slices.DeleteFunc(l.removing, func(ip netip.Addr) bool {
-		mayRelease := isSafe(ip) && !l.scripts.holds(ip)
+		mayRelease := isSafe(ip) && !l.holds.has(ip)
 		if mayRelease {
 			removed = append(removed, promise.Removed{Address: ip})
 		}

@@ -8,6 +8,7 @@ import (
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/cluster/platform"
 	"vipd/cluster/uptime"
 	"vipd/storage"
 	"vipd/vip"
@@ -38,6 +39,8 @@ type Adopted struct {
 	Client promise.ClientState
 	// OnHost lists the addresses that the host has served throughout the restart.
 	OnHost []vip.Address
+
+	permits map[string]platform.Permit // of the units that have kept running
 }
 
 // has reports whether the host still serves ip.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -23,6 +24,11 @@ type Assignment struct {
 	Deficit int `json:"deficit,omitempty"`
 	// Last is the previous holder of an unassigned group.
 	Last string `json:"last,omitempty"`
+	// Previous is the node to which the group was assigned before Holder.
+	Previous string `json:"previous,omitempty"`
+	// Use and Stale are set only for a group with FailbackManual. Stale lists the former holders that may not hold it.
+	Use   Use      `json:"use,omitzero"`
+	Stale []string `json:"stale,omitempty"`
 	// Next lists the successors in the order in which they take over.
 	Next []string `json:"next,omitempty"`
 	// Losses holds up to two recent losses per node, oldest first.
@@ -108,6 +114,9 @@ func (m Move) applyTo(c *change, a *Assignment) {
 		a.Next = nil
 	} else {
 		// Until the leader names new successors, the previous holder is last in line.
+		if c.Version >= ServiceVersion {
+			a.Previous = cmp.Or(a.Holder, a.Last)
+		}
 		a.Last = ""
 		a.Next = slices.DeleteFunc(append(slices.Clone(a.Next), a.Holder), func(node string) bool {
 			return node == m.To || !c.Nodes[node].Live()

@@ -17,6 +17,7 @@ type Catalog struct {
 	ByTogether  map[string][]*Group
 	ByApart     map[string][]*Group
 	ByCheck     map[string][]*Group
+	ByService   map[string]*Group
 	// Probed is true for the interfaces of groups with `probe: true`.
 	Probed map[string]bool
 
@@ -24,6 +25,8 @@ type Catalog struct {
 	VRRP     map[string]*Group // groups with a vrrp section
 	Notified map[string]*Group // groups with notify scripts
 	Routed   map[string]*Group // groups that a routing daemon announces
+	// Sticky has the groups that are costly to move, and the rest of their `together` sets.
+	Sticky map[string]*Group
 
 	Of    map[string]*Group // the State.Groups map that was indexed
 	Names []string          // all group names, sorted
@@ -36,6 +39,8 @@ func catalogOf(groups map[string]*Group) *Catalog {
 		ByTogether:  map[string][]*Group{},
 		ByApart:     map[string][]*Group{},
 		ByCheck:     map[string][]*Group{},
+		ByService:   map[string]*Group{},
+		Sticky:      map[string]*Group{},
 		Probed:      map[string]bool{},
 		Checked:     map[string]*Group{},
 		VRRP:        map[string]*Group{},
@@ -46,6 +51,13 @@ func catalogOf(groups map[string]*Group) *Catalog {
 	}
 	for _, name := range c.Names {
 		c.add(name, groups[name])
+	}
+	for _, set := range c.ByTogether {
+		if slices.ContainsFunc(set, (*Group).IsCostlyToMove) {
+			for _, g := range set {
+				c.Sticky[g.Name] = g
+			}
+		}
 	}
 	return c
 }
@@ -66,6 +78,12 @@ func (c *Catalog) add(name string, g *Group) {
 	for _, use := range g.Checks {
 		c.ByCheck[use.Name] = append(c.ByCheck[use.Name], g)
 		c.Checked[name] = g
+	}
+	if g.Service != "" {
+		c.ByService[g.Service] = g
+	}
+	if g.IsCostlyToMove() {
+		c.Sticky[name] = g
 	}
 	if g.VRRP != nil {
 		c.VRRP[name] = g

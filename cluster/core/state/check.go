@@ -17,6 +17,7 @@ type Check struct {
 	HTTP      *HTTPCheck    `json:"http,omitempty"`
 	DNS       *DNSCheck     `json:"dns,omitempty"`
 	Process   *ProcessCheck `json:"process,omitempty"`
+	Unit      string        `json:"unit,omitempty"`      // systemd unit that must be active
 	File      string        `json:"file,omitempty"`      // file with a number; number × weight is added to the priority
 	Interface string        `json:"interface,omitempty"` // interface that must be up and have a carrier
 	Ping      *PingCheck    `json:"ping,omitempty"`

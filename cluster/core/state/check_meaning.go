@@ -38,7 +38,7 @@ func (s *State) IsCompared(g *Group, use CheckUse) bool {
 	case c.About == AboutOutside || c.NeedsAddressOf(g):
 		return true // A check that needs the group's address would otherwise never pass again.
 	}
-	testsService := c.HTTP != nil || c.TCP != "" || c.DNS != nil || c.Process != nil
+	testsService := c.HTTP != nil || c.TCP != "" || c.DNS != nil || c.Process != nil || c.Unit != ""
 	return testsService && c.About != AboutRole && g.survivesSharedFailure()
 }
 
@@ -56,7 +56,7 @@ func (c *Check) NeedsAddressOf(g *Group) bool {
 // a group. It returns false if there is none. The variant also fails if the service listens only on those addresses.
 func (c Check) OnThisHost(g *Group) (Check, bool) {
 	target, _ := c.Target()
-	if c.Process != nil || target.IsLoopback() {
+	if c.Process != nil || (c.Unit != "" && !IsImplicit(c.Name)) || target.IsLoopback() {
 		return c, true
 	}
 	if !c.Targets(g) {
@@ -88,8 +88,8 @@ func (c Check) OnThisHost(g *Group) (Check, bool) {
 	return c, true
 }
 
-// StartsService reports whether a group has a script that may start its service when the group arrives.
-func (g *Group) StartsService() bool { return g.Prepare != nil || g.Notify != nil || g.Attach != nil }
+// StartsService reports whether a group may start its service when it arrives.
+func (g *Group) StartsService() bool { return g.IsCostlyToMove() || g.Notify != nil || g.Attach != nil }
 
 // IsEverCompared reports whether IsCompared is true for some use of a check.
 func (s *State) IsEverCompared(check string) bool { return s.anyUse(check, s.IsCompared) }

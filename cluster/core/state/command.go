@@ -46,6 +46,8 @@ type Command struct {
 	SetToken       *SetToken       `json:"set_token,omitempty"`
 	Recover        *Recover        `json:"recover,omitempty"`
 	Import         *Import         `json:"import,omitempty"`
+	Take           *Take           `json:"take,omitempty"`
+	Readmit        *Readmit        `json:"readmit,omitempty"`
 }
 
 // operation is the payload of a Command. If apply returns an error, the change is discarded.
@@ -120,6 +122,8 @@ func (c Command) Subject() string {
 		return op.Why.Node
 	case *RecordEvents:
 		return op.Node
+	case *Take:
+		return op.Node
 	case *Assign:
 		if len(op.Moves) > 0 && op.Moves[0].To == c.By {
 			return c.By
@@ -135,7 +139,7 @@ func (c Command) IsOpenToWitness(witness string) bool {
 	if assign, ok := op.(*Assign); ok {
 		return len(assign.Moves) == 0 // An empty Assign serves as a read barrier.
 	}
-	if leave, ok := op.(*Leave); ok && leave.Evict {
+	if leave, ok := op.(*Leave); (ok && leave.Evict) || c.Take != nil {
 		return false
 	}
 	return c.Subject() == witness
@@ -149,7 +153,7 @@ func (c Command) IsOpenToWitness(witness string) bool {
 func (c Command) IsAdvisory() bool {
 	_, op := c.operation()
 	switch op := op.(type) {
-	case *Assign, *SetSuccessors, *SetPause, *EndDrill, *Explain, *RecordEvents, *Remove:
+	case *Assign, *Take, *SetSuccessors, *SetPause, *EndDrill, *Explain, *RecordEvents, *Remove:
 		return true
 	case *Ended:
 		return op.Failed
@@ -167,6 +171,8 @@ func (c Command) IsOutdatedIn(s *State) bool {
 		return n != nil && (n.Incarnation == op.Incarnation || n.Incarnation != op.Previous)
 	case *RecordEvents:
 		return s.Nodes[op.Node] != nil && op.Seq <= s.Recorded[op.Node].Seq
+	case *Take:
+		return !slices.ContainsFunc(op.Groups, func(t Taking) bool { return op.appliesTo(s, t) })
 	case *Explain:
 		return !s.IsUnexplained(op.Why.Node)
 	case *Assign:

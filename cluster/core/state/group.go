@@ -48,9 +48,16 @@ type Group struct {
 	Attach *ScriptCheck `json:"attach,omitempty"`
 	// Prepare must succeed on a new holder before that node serves the addresses. It may be nil.
 	Prepare *Hook `json:"prepare,omitempty"`
-	// Release runs on the old holder in a planned move, after that node has stopped serving the addresses and before
-	// the new holder runs Prepare. It may be nil.
+	// Release runs on the old holder after that node has stopped serving the addresses. In a planned move, the new holder waits
+	// for it. It may be nil.
 	Release *Hook `json:"release,omitempty"`
+	// WaitForToken delays Prepare until the log names the new holder, so that the script always has a fencing token.
+	WaitForToken bool `json:"wait_for_token,omitempty"`
+	// SkipLateRelease keeps Release from running after the node has lost the group's lease.
+	SkipLateRelease bool `json:"skip_late_release,omitempty"`
+	// Service is a systemd unit that runs on the holder, and nowhere else. It may be empty.
+	Service  string   `json:"service,omitempty"`
+	Failback Failback `json:"failback,omitempty"`
 	// KeepConnections turns off the reset of TCP connections after a change of the holder.
 	KeepConnections bool `json:"keep_connections,omitempty"`
 	// OnSharedFailure says whether the group stays up while a check of its hosts passes on none of them.

@@ -14,36 +14,37 @@ type Kind string
 
 // The kinds of events.
 const (
-	EventCreated     Kind = "created"   // the cluster was created with Node
-	EventJoined      Kind = "joined"    // Node became a member
-	EventLeaving     Kind = "leaving"   // Node is being removed
-	EventRemoved     Kind = "removed"   // Node is no longer a member
-	EventStarted     Kind = "started"   // Node's daemon started
-	EventStopped     Kind = "stopped"   // Node's daemon stopped
-	EventLost        Kind = "lost"      // Node was declared failed
-	EventReturned    Kind = "returned"  // Node is back, and its daemon had not restarted
-	EventPromoted    Kind = "promoted"  // Node became a voter
-	EventDemoted     Kind = "demoted"   // Node stopped being a voter
-	EventElected     Kind = "elected"   // Node became the leader
-	EventHolder      Kind = "holder"    // Group moved from From to Node; either may be empty
-	EventActive      Kind = "active"    // Node serves Group again after an outage, without a move
-	EventFailing     Kind = "failing"   // Subject fails on Node
-	EventRecovered   Kind = "recovered" // Subject has recovered on Node
-	EventDrained     Kind = "drained"   // Node was drained
-	EventUndrained   Kind = "undrained" // Node may hold groups again
-	EventPaused      Kind = "paused"    // moves were paused for Duration, or indefinitely if that is zero
-	EventResumed     Kind = "resumed"   // moves were resumed
-	EventRole        Kind = "role"      // an operator changed Node's role
-	EventVoters      Kind = "voters"    // an operator changed the number of voters
-	EventApplied     Kind = "applied"   // the specification was replaced
-	EventProfile     Kind = "profile"   // the profile was changed
-	EventRestartHold Kind = "hold"      // Node got a restart-hold of Duration
-	EventDrill       Kind = "drill"     // a drill suspends the lease renewals of Node for Duration
-	EventRecovery    Kind = "recovery"  // the cluster was recovered from Node alone
-	EventVersion     Kind = "version"   // all members support a newer command version
-	EventToken       Kind = "token"     // a token was made, used or revoked
-	EventSecret      Kind = "secret"    // a rotation of the cluster's secret has begun, advanced or ended
-	EventCommand     Kind = "command"   // an operator ran a command that affected only Node
+	EventCreated     Kind = "created"    // the cluster was created with Node
+	EventJoined      Kind = "joined"     // Node became a member
+	EventLeaving     Kind = "leaving"    // Node is being removed
+	EventRemoved     Kind = "removed"    // Node is no longer a member
+	EventStarted     Kind = "started"    // Node's daemon started
+	EventStopped     Kind = "stopped"    // Node's daemon stopped
+	EventLost        Kind = "lost"       // Node was declared failed
+	EventReturned    Kind = "returned"   // Node is back, and its daemon had not restarted
+	EventPromoted    Kind = "promoted"   // Node became a voter
+	EventDemoted     Kind = "demoted"    // Node stopped being a voter
+	EventElected     Kind = "elected"    // Node became the leader
+	EventHolder      Kind = "holder"     // Group moved from From to Node; either may be empty
+	EventActive      Kind = "active"     // Node serves Group again after an outage, without a move
+	EventFailing     Kind = "failing"    // Subject fails on Node
+	EventRecovered   Kind = "recovered"  // Subject has recovered on Node
+	EventDrained     Kind = "drained"    // Node was drained
+	EventUndrained   Kind = "undrained"  // Node may hold groups again
+	EventReadmitted  Kind = "readmitted" // Node may hold Group again, although another node has had it since
+	EventPaused      Kind = "paused"     // moves were paused for Duration, or indefinitely if that is zero
+	EventResumed     Kind = "resumed"    // moves were resumed
+	EventRole        Kind = "role"       // an operator changed Node's role
+	EventVoters      Kind = "voters"     // an operator changed the number of voters
+	EventApplied     Kind = "applied"    // the specification was replaced
+	EventProfile     Kind = "profile"    // the profile was changed
+	EventRestartHold Kind = "hold"       // Node got a restart-hold of Duration
+	EventDrill       Kind = "drill"      // a drill suspends the lease renewals of Node for Duration
+	EventRecovery    Kind = "recovery"   // the cluster was recovered from Node alone
+	EventVersion     Kind = "version"    // all members support a newer command version
+	EventToken       Kind = "token"      // a token was made, used or revoked
+	EventSecret      Kind = "secret"     // a rotation of the cluster's secret has begun, advanced or ended
+	EventCommand     Kind = "command"    // an operator ran a command that affected only Node
 )
 
 // Event is one entry of the history. Which fields are set depends on the kind.

@@ -163,6 +163,13 @@ func writeLog(t *testing.T) []byte {
 		move("web", Move{To: "b", Reason: Reason{Cause: NewGroup}}), move("db", Move{To: "c", Reason: Reason{Cause: NewGroup}}),
 		Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"a", "c"}, "db": {"a"}}}})
 
+	db.Service, db.Failback = "db.service", FailbackManual
+	commit(operator, Command{SetGroups: &SetGroups{Groups: []Group{db, web}, Checks: checks, Sign: sign("s1", "h1")}})
+	commit("a", Command{Take: &Take{Node: "a", Groups: []Taking{{Group: "db", ID: 7}}}})
+	commit("b", Command{Take: &Take{Node: "b", Groups: []Taking{{Group: "db", ID: 8}}}})              // too late
+	commit("c", Command{Take: &Take{Node: "c", Groups: []Taking{{Group: "db", ID: 9, Replaces: 7}}}}) // stale
+	commit(operator, Command{Readmit: &Readmit{Group: "db", Node: "c"}})
+
 	commit("a", Command{Ended: &Ended{Processes: []Process{processOf("b")}, Failed: true}})
 	commit("a", move("web", Move{To: "a", Reason: Reason{Cause: NodeFailed, Node: "b"}, Fault: true}))
 	commit("a", Command{RecordEvents: &RecordEvents{

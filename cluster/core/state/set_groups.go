@@ -120,6 +120,7 @@ func (s SetGroups) updateAssignments(c *change, groups map[string]*Group, owners
 		case takesAddress[g.Name]:
 			c.assignment(g.Name).Generation = c.nextGeneration()
 		}
+		c.followFailback(&g)
 	}
 }
 

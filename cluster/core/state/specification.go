@@ -17,6 +17,9 @@ type Specification struct {
 func SpecificationOf(groups []Group, checks []Check) Specification {
 	s := Specification{Groups: make(map[string]*Group, len(groups)), Checks: make(map[string]*Check, len(checks))}
 	for _, g := range groups {
+		if g.Service != "" {
+			s.addUnitCheck(&g)
+		}
 		s.Groups[g.Name] = &g
 	}
 	for _, check := range checks {

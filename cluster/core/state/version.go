@@ -13,7 +13,7 @@ import (
 // release, every new field or command therefore needs a higher CommandVersion, which [Command.MinVersion] must return
 // for commands that use it. The leader rejects such commands until all members support them. A test enforces this with
 // testdata/fields.txt.
-const CommandVersion = 4
+const CommandVersion = 5
 
 // RevisionsVersion is the command version from which a cluster keeps earlier specifications and describes their changes.
 const RevisionsVersion = 2
@@ -26,12 +26,18 @@ const ComparisonVersion = 3
 // a history that does not count a group as down while the fallback serves it.
 const LinksVersion = 4
 
+// ServiceVersion is the command version that brought units as services and as checks, manual failback, the keys that tune the
+// hooks, and the previous holder in each assignment.
+const ServiceVersion = 5
+
 // MinVersion returns the lowest command version that can represent c.
 func (c Command) MinVersion() int {
 	var set SetGroups
 	switch _, op := c.operation(); op := op.(type) {
 	case *Import:
 		return 2 // It has only what an earlier format could express.
+	case *Take, *Readmit:
+		return ServiceVersion
 	case *Join:
 		if op.Predecessor != "" {
 			return LinksVersion
@@ -49,7 +55,10 @@ func (c Command) MinVersion() int {
 	}
 	hasSharedFailure := func(g Group) bool { return g.OnSharedFailure != "" }
 	hasNewHTTP := func(c Check) bool { return c.HTTP != nil && (c.HTTP.Host != "" || c.HTTP.Status == 0) }
+	hasServiceKey := func(g Group) bool { return g.Service != "" || g.Failback != "" || g.WaitForToken || g.SkipLateRelease }
 	switch {
+	case slices.ContainsFunc(set.Groups, hasServiceKey), slices.ContainsFunc(set.Checks, func(c Check) bool { return c.Unit != "" }):
+		return ServiceVersion
 	case slices.ContainsFunc(set.Groups, hasSharedFailure), slices.ContainsFunc(set.Checks, hasNewHTTP):
 		return ComparisonVersion
 	case set.Summary != "" || len(set.Sign.Signature.Revisions) > 0:

@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"reflect"
@@ -79,7 +80,7 @@ type method struct {
 }
 
 // boldMethods are called more often than the others, because nothing is served without them.
-var boldMethods = []string{"Claim", "Serve", "Exec", "Propose", "Promote"}
+var boldMethods = []string{"Claim", "Serve", "Exec", "Permit", "Start", "Propose", "Promote"}
 
 func (a *adversary) methods() (all []method) {
 	for field, service := range reflect.ValueOf(a.services).Fields() {
@@ -132,7 +133,12 @@ func (a *adversary) argument(ctx context.Context, m method, parameter reflect.Ty
 	case *time.Duration:
 		return rand.N(2 * time.Second)
 	case *string:
+		if m.service == "Units" || m.service == "Systemd" {
+			return serviceUnit
+		}
 		return a.node()
+	case *[]*state.Group:
+		return someOf(slices.Collect(maps.Values(a.services.Raft.View().Groups)))
 	case *[]string:
 		return someOf(slices.Concat(a.services.Raft.View().Catalog().Names, networks))
 	case *[]link.Neighbor: // Frames may go to the wrong node.
@@ -215,6 +221,7 @@ func (a *adversary) command() state.Command {
 	return pick(
 		state.Command{Assign: &state.Assign{Moves: []state.Move{{Groups: groups, To: node}}}},
 		state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"g1": {node, a.node()}}}},
+		state.Command{Take: &state.Take{Node: node, Groups: []state.Taking{{Group: pick("g1", "unknown"), ID: a.number()}}}},
 		state.Command{SetPause: &state.SetPause{On: rand.N(2) == 0}},
 		state.Command{Ended: &state.Ended{Processes: []state.Process{process}, Failed: rand.N(2) == 0}},
 		state.Command{Remove: &state.Remove{Node: node}},

@@ -50,6 +50,7 @@ var everydaySetups = []everydaySetup{
 	{name: "role check", Setup: withWitness(serviceNetwork, group(1, "checks: [primary]"))},
 	{name: "outside check", Setup: withWitness(serviceNetwork, web("checks: [gateway]"))},
 	{name: "hooks", Setup: withWitness(serviceNetwork, web("checks: [http]", "prepare: /prepare", "release: /release"))},
+	{name: "unit", Setup: withWitness(serviceNetwork, web("checks: [site]", "service: web"))},
 	{name: "vrrp section", Setup: withWitness(serviceNetwork, web("checks: [http]", "vrrp: {virtual_router_id: 51}"))},
 	{name: "vrrp section, wan", Setup: withWitness(serviceNetwork, web("vrrp: {virtual_router_id: 51}")), profile: &state.WAN},
 	{name: "vrrp section, short adverts", Setup: withWitness(serviceNetwork,

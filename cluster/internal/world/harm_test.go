@@ -186,6 +186,7 @@ func TestRetestsOfABrokenServiceAreCheap(t *testing.T) {
 		w.Sleep(settleTimeout)
 		w.Host("a").BindServiceToVIPs()
 		w.Host("b").BindServiceToVIPs()
+		w.Sleep(2 * damping) // Otherwise the standby would seem to break together with the holder.
 		w.Host("a").SetService(false)
 		w.awaitHolder("g1", w.Host("b"), checkFailoverTime)
 		w.Sleep(time.Second)

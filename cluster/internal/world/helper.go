@@ -14,6 +14,13 @@ import (
 // Script stands in for an executable that a daemon runs on a host. It must return soon after ctx ends.
 type Script func(ctx context.Context, h *Host) error
 
+type commandKey struct{}
+
+// variable returns a variable in the environment of the Script that has ctx.
+func variable(ctx context.Context, name string) string {
+	return ctx.Value(commandKey{}).(script.Command).Variable(name)
+}
+
 // Install makes a script available on all hosts.
 func (w *World) Install(path string, s Script) { w.scripts.Store(path, s) }
 
@@ -84,7 +91,7 @@ func (h *helper) Exec(ctx context.Context, c script.Command) (string, error) {
 	}
 	defer h.forget(hook)
 
-	scriptCtx, cancel := context.WithCancel(ctx)
+	scriptCtx, cancel := context.WithCancel(context.WithValue(ctx, commandKey{}, c))
 	defer cancel()
 	context.AfterFunc(alive, cancel)
 	err = run(scriptCtx, h.daemon.host)
@@ -110,7 +117,7 @@ func (h *helper) start(c script.Command, hook *hookRun) error {
 	if c.Leased && h.scriptAlarm.at <= host.kernelTime.now() {
 		return script.ErrLeaseEnded
 	}
-	if c.Variable("VIPD_HOOK") != "" {
+	if c.Variable("VIPD_HOOK") != "" && c.Variable("VIPD_LATE") != "1" {
 		host.hooks = append(host.hooks, hook)
 	}
 	host.world.note("%s runs %s", host.Name, c.Path)

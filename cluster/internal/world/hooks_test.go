@@ -62,6 +62,9 @@ func startHook(w *World, h *Host, name string) *hooks {
 
 func (s *hooks) install(name string) *state.Hook {
 	s.w.Install("/"+name, func(ctx context.Context, h *Host) error {
+		if variable(ctx, "VIPD_LATE") == "1" { // late_release_test.go covers these runs.
+			return nil
+		}
 		s.record(h, name+" starts")
 		s.mu.Lock()
 		fails := name == "prepare" && h == s.broken
@@ -118,8 +121,7 @@ func TestHooksInPlannedMove(t *testing.T) {
 	})
 }
 
-// After each kind of failure, prepare starts within one lease, even if the failed holder was the leader. The failed
-// holder does not run release.
+// After each kind of failure, prepare starts within one lease, even if the failed holder was the leader.
 func TestHooksInFailover(t *testing.T) {
 	need.Time(t)
 	eachFailure(t, func(w *World, holder *Host, fail func() func()) {
@@ -202,12 +204,16 @@ func TestFailedPrepareYieldsToNextNode(t *testing.T) {
 		scripts.broken = second
 		scripts.mu.Unlock()
 		holder.Kill()
-		w.Within(failoverTime+hookDuration+time.Second, "the third node serves", func() bool { return third.Holds("g1") })
+		const hurriedRelease = 2*time.Second + ignoresSIGTERMFor
+		w.Within(failoverTime+hurriedRelease+hookDuration+time.Second, "the third node serves", func() bool { return third.Holds("g1") })
 		if !warns(third, condition.PrepareFailed, "no database") {
 			w.Fail("the status does not name the failure")
 		}
 		w.stays("g1", third, 10*time.Second)
-		scripts.expect(second.Name+" prepare starts", third.Name+" prepare starts", third.Name+" prepare succeeds")
+		scripts.expect(
+			second.Name+" prepare starts", second.Name+" release starts", second.Name+" release is killed",
+			third.Name+" prepare starts", third.Name+" prepare succeeds",
+		)
 	})
 }
 

@@ -40,7 +40,8 @@ type Host struct {
 	timers        map[*timer]bool
 	addresses     []hostAddress
 	fence         *table
-	hooks         []*hookRun    // the prepare and release scripts that are running
+	hooks         []*hookRun // the prepare and release scripts that are running
+	service       hostUnit
 	sockets       []*Connection // cleared by a boot
 	runtimeStore  []byte        // cleared by a boot
 	watchers      map[chan<- struct{}]bool
@@ -208,6 +209,7 @@ func (h *Host) powerOff() {
 			h.sockets = nil
 			h.runtimeStore = nil
 			h.isPrepared = false
+			h.service = hostUnit{isReserved: h.service.isReserved, starts: h.service.starts}
 		})
 	}, "%s loses power", h.Name)
 	h.insert(h.disk.afterPowerLoss())
@@ -264,7 +266,7 @@ func (h *Host) passes(ip netip.Addr) bool {
 // occupies reports whether the host does anything with an address that only one host may do at a time. The caller holds
 // the world's mu.
 func (h *Host) occupies(ip netip.Addr) bool {
-	return h.serves(ip) || h.passes(ip) || h.runsHookFor(ip)
+	return h.serves(ip) || h.passes(ip) || h.runsHookFor(ip) || h.runsUnitFor(ip)
 }
 
 // runsHookFor reports whether a prepare or release script is running for an address. The caller holds the world's mu.

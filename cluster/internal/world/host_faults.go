@@ -76,5 +76,8 @@ func (h *Host) setClockRates(hardware, system float64) {
 		h.newest.helper.scriptAlarm.arm()
 		h.newest.helper.addressAlarm.arm()
 	}
+	if permit := h.service.permit; permit != nil {
+		permit.arm()
+	}
 	h.setStopped(hardware == 0)
 }

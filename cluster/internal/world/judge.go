@@ -41,7 +41,8 @@ type terms struct {
 	roundTrip        time.Duration // to the farthest node
 	check            time.Duration // the longest interval times fall, plus the timeout
 	probe            time.Duration // the interval at which an address is probed
-	prepare, release time.Duration // how long the scripts take
+	prepare, release time.Duration // how long the scripts take, or the unit to start and stop
+	grace            time.Duration // how long the other hosts wait for the holder after a fault that they have shared
 	masterDown       time.Duration // how long a virtual router listens for a master outside the cluster
 }
 
@@ -67,7 +68,7 @@ func downtimes(t terms) map[row]time.Duration {
 		deadPort:     threeHellos + confirmation + handover,
 		filteredPort: t.probe + repeatedProbe + handover,
 		fallback:     t.lease + keepalivedFailover + t.prepare,
-		comeback:     t.lease + election + max(t.check, t.masterDown) + t.prepare,
+		comeback:     t.lease + election + max(t.check, t.masterDown, t.grace) + t.prepare,
 	}
 }
 
@@ -94,10 +95,11 @@ func (t *terms) include(g *state.Group, checks map[string]*state.Check) {
 	if g.VRRP != nil {
 		t.masterDown = keepalivedFailover
 	}
-	if g.Prepare != nil {
+	if g.Prepare != nil || g.Service != "" {
 		t.prepare = prepareTime
+		t.grace = 5 * time.Second
 	}
-	if g.Release != nil {
+	if g.Release != nil || g.Service != "" {
 		t.release = releaseTime
 	}
 }

@@ -170,6 +170,6 @@ func (c *client) isServedBy(h *Host, g *state.Group) bool {
 	if h == nil || !h.serves(c.address.Prefix.Addr()) {
 		return false
 	}
-	isStarted := g.Prepare == nil || g.Prepare.Path != "/prepare" || h.isPrepared
+	isStarted := (g.Prepare == nil || g.Prepare.Path != "/prepare" || h.isPrepared) && (g.Service == "" || h.service.isActive)
 	return h.ports[c.address.Interface].carriesVIPs() && h.providesService(g) && isStarted
 }

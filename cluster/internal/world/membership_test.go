@@ -178,6 +178,7 @@ func TestLastEligibleHostDoesNotBecomeAWitness(t *testing.T) {
 func TestReplacementDoesNotExplainItsPredecessor(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, _ := roles(w)
+		w.Sleep(5 * time.Second) // A failure right after the start of the cluster counts as part of that outage.
 		holder.PowerOff()
 		w.Sleep(5 * time.Second)
 		mustCall(leader, api.RemoveRequest{Node: holder.Name})

@@ -70,6 +70,8 @@ func (h *Host) start() (*process, error) {
 			Kernel:       processKernel{p},
 			RuntimeStore: processRuntimeStore{p},
 			Programs:     p.helper,
+			Systemd:      processSystemd{p},
+			Permits:      processSystemd{p},
 		},
 		Counters:      metrics.NewCounters(),
 		Links:         bond.NewMonitor(log, bond.NoLinks),
@@ -77,6 +79,7 @@ func (h *Host) start() (*process, error) {
 		Ready:         func() { close(ready) },
 		Bootstrap:     h.world.bootstrap,
 		IsBooting:     h.booting.Load,
+		ScriptDigest:  func(context.Context, string) string { return "" },
 		WithoutStatus: h.world.setup.WithoutStatus,
 	}
 	if h.world.setup.WithAdversary {

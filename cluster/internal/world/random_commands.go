@@ -115,7 +115,7 @@ func (o *operator) setProfile(at *Host, profile state.Profile) bool {
 }
 
 // apply applies the next version of the specification. With checks, g1 requires the service, g2 prefers hosts on which
-// it runs, g3 has hooks, and all groups probe the service network.
+// it runs, g3 has hooks and a unit, and all groups probe the service network.
 func (o *operator) apply(at *Host) bool {
 	o.version++
 	request := api.ApplyRequest{Groups: groupsOf(o.world.setup)}
@@ -131,6 +131,7 @@ func (o *operator) apply(at *Host) bool {
 		request.Groups[1].Preempt = true
 		request.Groups[2].Prepare = &state.Hook{Path: randomHook, Timeout: time.Minute}
 		request.Groups[2].Release = request.Groups[2].Prepare
+		request.Groups[2].Service = serviceUnit
 	}
 	if !try(at, request) {
 		return false

@@ -32,7 +32,7 @@ func (w *World) change(h *Host, do func()) {
 }
 
 // splitBrain fails the scenario because two hosts serve the same address, would serve it through NAT, or run its
-// prepare or release script. The caller holds mu.
+// unit or its prepare or release script. The caller holds mu.
 //
 // There are two exceptions. A machine that has just been resumed may use the rest of its lease, because its clock stood
 // still and cannot tell that the lease has expired. And right after a firewall was flushed, nothing blocks the addresses that
@@ -40,7 +40,7 @@ func (w *World) change(h *Host, do func()) {
 func (w *World) splitBrain(a, b *Host, ip netip.Addr) {
 	grace := time.Until(latest(a.resumed.Add(w.maxLease), b.resumed.Add(w.maxLease), a.exposedUntil[ip], b.exposedUntil[ip]))
 	if grace <= 0 {
-		w.fail("split brain: %s and %s serve %s or run its hooks", a.Name, b.Name, ip)
+		w.fail("split brain: %s and %s serve %s or run its hooks or its unit", a.Name, b.Name, ip)
 		return
 	}
 	w.note("tolerated split brain: %s and %s serve %s, because of a pause or a flushed firewall", a.Name, b.Name, ip)

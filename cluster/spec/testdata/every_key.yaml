@@ -34,6 +34,10 @@ groups:
   - from 192.0.2.10 to 198.51.100.0/24 iif eth0 fwmark 7 table 100 priority 500
   prepare: {path: /etc/vipd/scripts/role, args: [promote, "<a & b>"], timeout: 5s}
   release: {path: /etc/vipd/scripts/role, args: [demote], timeout: 6s}
+  wait_for_token: true
+  skip_late_release: true
+  service: nginx.service
+  failback: manual
   notify:
     master: {path: /etc/vipd/scripts/notify, args: [master]}
     backup: {path: /etc/vipd/scripts/notify, args: [backup]}
@@ -49,6 +53,7 @@ groups:
   prepare: /etc/vipd/scripts/promote
   release: /etc/vipd/scripts/demote
   notify: {master: /etc/vipd/scripts/up}
+- {name: service, interface: eth0, addresses: [192.0.2.19/24], service: haproxy}
 - {name: cloud, interface: eth0, addresses: [192.0.2.13/24], attach: {path: /usr/share/vipd/attach/aws, args: [eu]}}
 - {name: routed, addresses: [192.0.2.14/32], routed: true}
 - {name: fallback, interface: eth0, addresses: [192.0.2.15/24], on_quorum_loss: vrrp}
@@ -85,6 +90,7 @@ checks:
 - {name: tcp, tcp: "127.0.0.1:443", about: outside}
 - {name: process, process: {name: "nginx -g", quorum: 2, quorum_max: 9, full_command: true}}
 - {name: process-short, process: nginx}
+- {name: unit, unit: data.mount}
 - {name: script, script: {path: /etc/vipd/scripts/check, args: [a, b]}, about: role}
 - {name: script-short, script: /etc/vipd/scripts/check}
 - {name: interface, interface: eth1}

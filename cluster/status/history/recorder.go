@@ -246,12 +246,12 @@ func downtime(view *state.State, ended outage, t serving.Takeover) time.Duration
 	if !ended.after.isOrderly {
 		return max(length, time.Millisecond)
 	}
-	// Snapshots resolve no less than a renewal interval. A quick handover is exact, unless a release script ran. Before a
+	// Snapshots resolve no less than a renewal interval. A quick handover is exact, unless a script or a unit ran. Before a
 	// slow one, the old holder may have let go earlier than this node began to wait.
 	resolution := view.Profile.Renew
 	handover := t.Gap + ended.endedAt.Sub(t.At)
 	isQuick := t.Gap > 0 && handover < resolution
-	if isQuick && view.Groups[ended.group].Release == nil && (handover-length).Abs() <= 2*resolution {
+	if g := view.Groups[ended.group]; isQuick && g.Release == nil && g.Service == "" && (handover-length).Abs() <= 2*resolution {
 		return handover
 	}
 	return max(length, resolution)

@@ -70,6 +70,8 @@ func summary(e *state.Event) string {
 		return "automatic moves are paused"
 	case state.EventResumed:
 		return "automatic moves are enabled again"
+	case state.EventReadmitted:
+		return fmt.Sprintf("%s may hold %s again", e.Node, e.Group)
 	case state.EventDrill:
 		return fmt.Sprintf("%s stops renewing its lease for %v", e.Node, e.Duration)
 	case state.EventRestartHold:

@@ -48,6 +48,8 @@ type File struct {
 	ScriptDirs []string `yaml:"script_dirs"`
 	// ScriptUser runs the scripts. If it is empty, File.ScriptCredential chooses an unprivileged user.
 	ScriptUser string `yaml:"script_user"`
+	// Services lists the only systemd units that a group may start and stop.
+	Services []string `yaml:"services"`
 
 	Log     Log           `yaml:"log"`
 	HTTP    HTTP          `yaml:"http"`
@@ -104,6 +106,9 @@ func Load(path string) (File, error) {
 func Parse(file string, data []byte) (File, error) {
 	var f File
 	doc := rules.Decode(file, data, &f)
+	for i, unit := range f.Services {
+		f.Services[i] = spec.WithUnitType(unit)
+	}
 	f.check(doc)
 	if err := doc.Err(); err != nil {
 		return File{}, err

@@ -70,7 +70,7 @@ func TestParseRejectsInvalidFiles(t *testing.T) {
 			"unknown key", "nodes: a",
 			"f:1: nodes: unknown key: did you mean `node`? known keys: node, listen, advertise, gossip_port, " +
 				"cluster_port, data_dir, socket, socket_owner, socket_group, socket_mode, command_group, labels, " +
-				"witness, fence, realtime, script_dirs, script_user, log, http, cluster, bonds",
+				"witness, fence, realtime, script_dirs, script_user, services, log, http, cluster, bonds",
 		},
 		{"unknown key of log", "log: {lvl: info}", "f:1: log.lvl: unknown key: known keys: level, format"},
 		{"key twice", "node: a\nnode: b", "f:2: node: is also on line 1: keep one of them"},

@@ -2,7 +2,7 @@
 # specification; see `vipctl apply` and `vipctl get`.
 #
 # The daemon reads this file when it starts. After `systemctl reload vipd`, `vipctl reload` or SIGHUP, changes to bonds,
-# labels, log.level, script_dirs and script_user take effect at once. All other keys need a restart.
+# labels, log.level, script_dirs, script_user and services take effect at once. All other keys need a restart.
 #
 # Every key is optional, and the values below are the defaults. Lines that are commented out show examples.
 
@@ -98,10 +98,14 @@ realtime: true
 # to root and must not be writable by anyone else.
 script_dirs: [/etc/vipd/scripts, /usr/share/vipd/attach]
 
-# The user in /etc/passwd who runs check and notify scripts. Switching users requires CAP_SETUID and CAP_SETGID. Avoid
+# The user in /etc/passwd who runs checks and hooks. Switching users requires CAP_SETUID and CAP_SETGID. Avoid
 # the daemon's own user, vipd, who can read the cluster secret and send commands.
 # Default: vipd-script, which the package creates, or nobody if that user does not exist.
 #script_user: vipd-script
+
+# The systemd units that a group may name as its `service`. The daemon starts and stops no other unit, whatever the
+# specification says. Listing a unit changes nothing until a group names it.
+#services: [nginx.service]
 
 # The daemon logs to standard error, which systemd forwards to the journal.
 log:

@@ -1,6 +1,7 @@
 package nodefile
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -52,6 +53,7 @@ var rules = spec.Rules{
 	"fence":                    {OneOf: []any{string(FenceNFTables), string(FenceNone)}, Default: string(FenceNFTables)},
 	"realtime":                 {Default: true},
 	"script_dirs":              {Default: []string{"/etc/vipd/scripts", "/usr/share/vipd/attach"}},
+	"services":                 {TakesOne: true},
 	"log.level":                {OneOf: []any{"debug", "info", "warn", "error"}, Default: "info"},
 	"log.format":               {OneOf: []any{"text", "json"}, Default: "text"},
 	"http.listen":              httpListen,
@@ -94,6 +96,9 @@ func (f *File) check(doc *spec.Document) {
 	}
 	for i, dir := range f.ScriptDirs {
 		doc.AddError(fmt.Sprintf("script_dirs[%d]", i), spec.CheckPath(dir, "/etc/vipd/scripts"))
+	}
+	for i, unit := range f.Services {
+		doc.AddError(fmt.Sprintf("services[%d]", i), cmp.Or(spec.UnitName.Check(unit), spec.CheckService(unit)))
 	}
 	for key, value := range f.Labels {
 		doc.AddError(spec.JoinKeys("labels", key), spec.Label.Check(key))

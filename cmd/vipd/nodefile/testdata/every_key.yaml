@@ -17,6 +17,7 @@ fence: none
 realtime: false
 script_dirs: [/opt/scripts]
 script_user: nobody
+services: [nginx.service, haproxy]
 log: {level: debug, format: json}
 http:
   listen: 192.0.2.1:7948
