@@ -5,6 +5,7 @@ import (
 	"regexp"
 
 	"vipd/cluster/core/state"
+	"vipd/cluster/spec"
 )
 
 // wrapping matches a `sh -c` prefix, and redirections that discard output.
@@ -23,6 +24,12 @@ var builtIns = []struct {
 			`pkill -0 -x|pkill -x -0|pgrep -x) (\w[\w-]*)$`),
 		set:         func(c *state.Check, args []string) { c.Process = &state.ProcessCheck{Name: args[0], Quorum: 1} },
 		description: "becomes a built-in check for a process with exactly this name",
+	},
+	{
+		command: regexp.MustCompile(
+			`^(?:/\S*/)?systemctl(?: -q| --quiet)* is-active(?: -q| --quiet)* (\w[\w:.@-]*)(?: -q| --quiet)*$`),
+		set:         func(c *state.Check, args []string) { c.Unit = spec.WithUnitType(args[0]) },
+		description: "becomes a built-in check of this systemd unit",
 	},
 	{
 		command:     regexp.MustCompile(`^<\s*/dev/tcp/([^/\s]+)/(\d+)$`), // used in keepalived's own samples

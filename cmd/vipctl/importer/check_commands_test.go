@@ -18,6 +18,9 @@ func TestCommands(t *testing.T) {
 		{"pidof haproxy > /dev/null", "process haproxy"},
 		{"killall -0 nginx >/dev/null 2>&1", "process nginx"},
 		{"pkill -0 -x nginx", "process nginx"},
+		{"/usr/bin/systemctl is-active --quiet nginx", "unit nginx.service"},
+		{"systemctl -q is-active data.mount >/dev/null", "unit data.mount"},
+		{"systemctl is-active a b", script + `systemctl is-active a b "$@"`},
 		{"pgrep mysql", script + `pgrep mysql "$@"`}, // also mysqld
 		{"pkill -0 nginx", script + `pkill -0 nginx "$@"`},
 		{"pidof -x check.sh", script + `pidof -x check.sh "$@"`},
@@ -45,6 +48,8 @@ func TestCommands(t *testing.T) {
 		switch s := c.state; {
 		case s.Process != nil:
 			got = "process " + s.Process.Name
+		case s.Unit != "":
+			got = "unit " + s.Unit
 		case s.TCP != "":
 			got = "tcp " + s.TCP
 		default:
