@@ -249,8 +249,16 @@ func (c *Control) avoidedWhileBooting() map[string]string {
 
 // avoidedWhileUnsteady keeps the node from taking groups back through a cable that may still be bad. It remains a last resort.
 func (c *Control) avoidedWhileUnsteady(holds map[string]uint64) map[string]string {
-	view := c.core.Raft.View()
+	cluster := c.Health.Cluster()
+	view := cluster.State
 	avoided := map[string]string{}
+	for _, iface := range c.segmentProbe.Untested(cluster) {
+		for _, ip := range view.Catalog().ByInterface[iface] {
+			if group := view.GroupOf(ip).Name; holds[group] == 0 && cluster.HolderOf(group) != "" {
+				avoided[group] = "it has not tested its link on " + iface + " yet"
+			}
+		}
+	}
 	for _, iface := range c.segmentProbe.Status().Unsteady {
 		for _, ip := range view.Catalog().ByInterface[iface] {
 			if group := view.GroupOf(ip).Name; holds[group] == 0 {

@@ -70,8 +70,9 @@ type SegmentOptions struct {
 //
 // A node sends nothing on an interface if all groups there have `probe: false`, or if a peer has the same MAC address.
 type Segment struct {
-	opts SegmentOptions
-	wake chan struct{}
+	opts      SegmentOptions
+	wake      chan struct{}
+	startedAt time.Time
 
 	// Only Run uses these.
 	ports        map[string]*port // by interface
@@ -106,7 +107,7 @@ type SegmentStatus struct {
 
 // NewSegment returns a Segment probe that sends nothing until Run is called.
 func NewSegment(opts SegmentOptions) *Segment {
-	return &Segment{opts: opts, ports: map[string]*port{}, wake: loop.Subscribe(&opts.Health.DoubtsChanged)}
+	return &Segment{opts: opts, ports: map[string]*port{}, wake: loop.Subscribe(&opts.Health.DoubtsChanged), startedAt: time.Now()}
 }
 
 // Status returns the latest result. The caller must not modify it.
@@ -114,6 +115,21 @@ func (s *Segment) Status() SegmentStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.status
+}
+
+// Untested returns the interfaces whose isolation this process has not had the time to notice. It omits one that is the node's
+// only address, because the lease tests that.
+func (s *Segment) Untested(cluster health.Cluster) (interfaces []string) {
+	if time.Since(s.startedAt) > 3*helloInterval+helloTimeout+confirmationTime(cluster.State.Profile) {
+		return nil
+	}
+	for iface, isProbed := range cluster.State.Catalog().Probed {
+		if isProbed && (len(s.opts.Listen) > 1 || needsFrames(cluster, s.opts.Listen, iface)) {
+			interfaces = append(interfaces, iface)
+		}
+	}
+	slices.Sort(interfaces)
+	return interfaces
 }
 
 // Run exchanges hellos until ctx ends.

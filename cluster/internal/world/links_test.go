@@ -195,3 +195,17 @@ func TestRestartedHostIsReachedThroughFrames(t *testing.T) {
 		w.Within(5*time.Second, "the holder has its lease again", func() bool { return holder.Node().RunningMember().Lease.HasLease() })
 	})
 }
+
+// A daemon that starts has forgotten that its port is dead, and must not preempt before it has found that out again.
+func TestRestartedHostDoesNotPreemptThroughADeadPort(t *testing.T) {
+	Play(t, withWitness(managementNetwork, web()), func(w *World) {
+		w.expect(deadPort)
+		a, b := w.Host("a"), w.Host("b")
+		w.awaitHealth()
+		w.Unplug(a)
+		w.awaitHolder("g1", b, 2*time.Second)
+		a.Stop()
+		a.Start()
+		w.stays("g1", b, 10*time.Second)
+	})
+}
