@@ -32,6 +32,7 @@ type tie struct {
 	since        time.Time
 	testedAt     time.Time
 	failingSince time.Time // the first of the failed tests in a row; zero after a reply
+	wasShared    bool      // a peer has failed its tests too since then
 	// neighbors outlast their entries in the kernel's table, which expire within seconds on a port that has failed.
 	neighbors []netip.Addr
 	test      health.NeighborTest // the last result
@@ -53,9 +54,9 @@ func (t *tie) isDue(now time.Time, peers []health.NeighborTest) bool {
 }
 
 // suspectSince returns the time from which a failure counts, now that a peer has shown it to be this port's own. An older failure
-// was that of the whole network, whose ports need time to return.
+// that the peers have shared was that of the whole network, whose ports need time to return.
 func (t *tie) suspectSince(now time.Time, confirmation time.Duration) time.Time {
-	if now.Sub(t.failingSince) < confirmation {
+	if !t.wasShared || now.Sub(t.failingSince) < confirmation {
 		return t.failingSince
 	}
 	return now
@@ -88,7 +89,7 @@ func (t *tie) targets(peers []health.NeighborTest) []netip.Addr {
 func (t *tie) record(now time.Time, replied netip.Addr) {
 	t.testedAt = now
 	if replied.IsValid() {
-		t.failingSince = time.Time{}
+		t.failingSince, t.wasShared = time.Time{}, false
 		t.remember([]netip.Addr{replied})
 		t.test = health.NeighborTest{Targets: []netip.Addr{replied}, Reached: true}
 	} else {

@@ -39,6 +39,7 @@ func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cl
 		strike() // This holder has lost its clients, and the standby cannot say whether it has too.
 	default:
 		p.strikes = 0 // no node reaches a neighbour, so the whole network may be down
+		p.tie.wasShared = p.tie.wasShared || len(peers) > 0
 	}
 }
 

@@ -26,8 +26,8 @@ func (tr trial) rowOf(strike int) row {
 	switch {
 	case s.name == fullDisk.name && (isPair || tr.setup.Hosts == 2 || tr.setup.uses("about: role")):
 		return comeback // No other host may be able to serve while the daemon restarts.
-	case s.name == pathCut.name && strike == 0 && s.lasts < time.Second:
-		return failover // Nobody can know of the cut when the next event hits, so a handover may count on the path.
+	case s.name == pathCut.name && tr.strikes[0].lasts < time.Second && (strike == 0 || tr.strikes[0].row == deadPort):
+		return failover // Nobody can know of the cut while the other event is handled, so a handover may count on the path.
 	case s.row == failover && tr.setup.uses(fallsBack):
 		return fallback // One failure costs two hosts their quorum.
 	case s.row == deadPort && isPair && tr.setup.losesBothLinks(tr.strikes[0], tr.strikes[1]):
