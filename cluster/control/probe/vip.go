@@ -299,11 +299,14 @@ func byFamily(ips []netip.Addr) [][]netip.Addr {
 	return slices.DeleteFunc(families, func(family []netip.Addr) bool { return len(family) == 0 })
 }
 
-// resolveHolder returns the MAC address that replies for the holder's own address, or nil.
+// resolveHolder returns the MAC address that replies for one of the holder's own addresses, or nil. It tries them together,
+// because those on other links may never get a reply, and a probe must end in time for the next tick.
 func (p *VIP) resolveHolder(ctx context.Context, view *state.State, on path) net.HardwareAddr {
-	for _, ip := range view.Nodes[on.holder].IPs() {
-		if mac := p.resolve(ctx, view, on.iface, []netip.Addr{ip}, requestsPerProbe)[ip]; mac != nil {
-			return mac
+	ips := view.Nodes[on.holder].IPs()
+	for range requestsPerProbe {
+		replies := p.resolve(ctx, view, on.iface, ips, 1)
+		if i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return replies[ip] != nil }); i >= 0 {
+			return replies[ips[i]]
 		}
 	}
 	return nil
