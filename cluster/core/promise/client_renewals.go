@@ -83,7 +83,7 @@ func (c *Client) nextRenewal() uptime.Instant {
 		// its log, so the first request is often lost, and the voter then needs two round trips to grant anything.
 		wait = max(wait/8, time.Millisecond)
 	case !c.isQuorum(func(p *peer) bool { return p.number >= c.round }):
-		wait /= 2 // retry early, so that a lost datagram costs little
+		wait = c.retryDelay()
 	}
 	// Retries speed up as the lease runs out. This also covers a lease that the voters have shortened.
 	expiry := c.LeaseExpiry()
@@ -94,6 +94,16 @@ func (c *Client) nextRenewal() uptime.Instant {
 		wait = min(wait, max(left*2/5, time.Millisecond))
 	}
 	return c.roundSentAt.Add(wait)
+}
+
+// retryDelay returns how long to wait for a quorum's responses. It is short, so that a lost datagram costs little, and shortest
+// just after a claim has changed, because a successor may be waiting for that release.
+func (c *Client) retryDelay() time.Duration {
+	delay := max(c.timing.Renew/32, c.roundSentAt.Sub(c.claimsChangedAt))
+	for _, p := range c.peers {
+		delay = max(delay, 2*p.roundTrip)
+	}
+	return min(delay, c.timing.Renew/2)
 }
 
 // AwaitsGrants reports whether a voter that still responds may have more grants for the client, and no quorum has sent all

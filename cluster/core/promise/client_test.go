@@ -60,6 +60,27 @@ func TestNothingIsReleasedBeforeItIsRemoved(t *testing.T) {
 	}
 }
 
+// Clients wait from the release until the successor has its grant, so a lost release must not cost half a renewal interval.
+func TestLostReleaseIsRepeatedSoon(t *testing.T) {
+	v, now := started("n1")
+	holder := NewClient(7, 0, fast)
+	exchange(now, holder, v, VotersCommitted{1, []string{"n1"}})
+	exchange(now, holder, v, Want{Address: x1, Generation: 1, Rank: Chosen})
+	now = now.Add(fast.Renew)
+	exchange(now, holder, v, Want{Address: x1, Generation: 1, Rank: None})
+	holder.Step(now, Removed{x1})
+	if wait := holder.Deadline().Sub(now); wait > fast.Renew/10 {
+		t.Errorf("the release is repeated after %v", wait)
+	}
+	repeats := 0
+	for ; holder.Deadline().Sub(now) < fast.Renew; repeats++ {
+		holder.Step(holder.Deadline(), Tick{})
+	}
+	if repeats > 8 {
+		t.Errorf("a voter that does not respond got %d requests within one renewal interval", repeats)
+	}
+}
+
 // A quorum has acknowledged a release, but the third voter has missed it. The client is settled when that voter has
 // acknowledged it too, or after one lease. That limit also applies to the long lease of a restart-hold.
 func TestSettledAwaitsEveryVoter(t *testing.T) {
