@@ -228,6 +228,8 @@ func (c *Control) addLeader() {
 		Commits: c.core.Raft.Commits(),
 		Commit:  c.core.Log.CommitHere,
 		Nodes:   c.Nodes,
+
+		ConfirmLeadership: c.core.Raft.ConfirmLeadership,
 	})
 	selection := voters.NewSelection(voters.Options{
 		Log:                log,

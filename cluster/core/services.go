@@ -67,6 +67,7 @@ type Raft interface {
 	consensus.Replica
 	Term() uint64
 	Barrier(timeout time.Duration) error
+	ConfirmLeadership(context.Context) error
 	Servers() map[string]state.Role
 	Reaches(peer string) bool
 	SharesLog(peer string) bool

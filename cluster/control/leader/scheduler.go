@@ -38,7 +38,9 @@ type SchedulerOptions struct {
 	Commits *loop.Topic // notified when the state changes
 	// Commit commits a command. It fails unless this node leads.
 	Commit func(context.Context, state.Command) error
-	Nodes  NodeHealth
+	// ConfirmLeadership fails unless a quorum responds to this node as its leader.
+	ConfirmLeadership func(context.Context) error
+	Nodes             NodeHealth
 }
 
 // Scheduler records in the log which nodes have failed, which node should hold each group, and who is next in line.
@@ -79,7 +81,7 @@ func (s *Scheduler) step(ctx context.Context) time.Duration {
 		return delay
 	}
 	s.Log.Debug("scheduling", "command", cmd.Name(), "moves", cmd.Assign, "successors", cmd.SetSuccessors)
-	err := s.Commit(ctx, *cmd)
+	err := s.commit(ctx, *cmd)
 	if err == nil {
 		s.logFailures(cmd.Ended)
 		return 0 // one change may require another
@@ -88,6 +90,17 @@ func (s *Scheduler) step(ctx context.Context) time.Duration {
 		s.Log.Warn("cannot commit a scheduling decision", "command", cmd.Name(), "error", err)
 	}
 	return proposalRetry
+}
+
+// commit appends no move unless a quorum responds first. The fault that calls for the move may also have cut the leader off. The
+// entry would then be committed after the repair, and take a group from a holder that is healthy again.
+func (s *Scheduler) commit(ctx context.Context, cmd state.Command) error {
+	if cmd.Assign != nil {
+		if err := s.ConfirmLeadership(ctx); err != nil {
+			return err
+		}
+	}
+	return s.Commit(ctx, cmd)
 }
 
 // logFailures logs the nodes that a committed command has declared failed. ended may be nil.

@@ -27,6 +27,8 @@ func newTestScheduler(raft *consensus.Node, nodes NodeHealth) (*Scheduler, *manu
 		Commits: raft.Commits(),
 		Commit:  parttest.ProposerOf("a", raft).CommitHere,
 		Nodes:   nodes,
+
+		ConfirmLeadership: raft.ConfirmLeadership,
 	}), clock
 }
 

@@ -52,6 +52,14 @@ func (n *Node) Barrier(timeout time.Duration) error {
 	return nil
 }
 
+// ConfirmLeadership waits until a quorum has responded to a heartbeat that was sent after the call. It appends nothing.
+func (n *Node) ConfirmLeadership(ctx context.Context) error {
+	if err := await(ctx, n.raft().VerifyLeader()); err != nil {
+		return fmt.Errorf("confirm leadership: %w", leaderError(err))
+	}
+	return nil
+}
+
 // announceCommits makes the leader append an empty entry after each change of its view, which tells the followers that the
 // change is committed. The library otherwise tells them only after commitTimeout, and a short timeout would cause most of
 // an idle cluster's load.
