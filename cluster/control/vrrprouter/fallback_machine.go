@@ -43,16 +43,13 @@ type fallbackMachine struct {
 	waitingSince uptime.Instant
 	leaselessAt  uptime.Instant // the last step without a lease, in the state active
 	lastStep     uptime.Instant
-	expiry       uptime.Instant // of the lease, as of the last step
 }
 
 // step advances the machine. Without a lease it must be called once per renewal interval. If the step ends the
 // fallback, it returns the reason.
 func (m *fallbackMachine) step(now uptime.Instant, in fallbackInput) (endReason string) {
 	stalled := now.Sub(m.lastStep) > stallThreshold(in.lease)
-	// The voters end a lease that is still valid by this clock if the clock has stood still, as in a paused virtual machine.
-	wasPaused := in.leaseLeft <= 0 && now.Before(m.expiry)
-	m.lastStep, m.expiry = now, now.Add(in.leaseLeft)
+	m.lastStep = now
 	hasLease := in.leaseLeft > 0
 	if in.eligible {
 		hasLease = in.leaseLeft > fallbackLead(in.lease)
@@ -62,7 +59,7 @@ func (m *fallbackMachine) step(now uptime.Instant, in fallbackInput) (endReason 
 	case leased:
 		switch {
 		case hasLease:
-		case in.eligible && in.noOtherHolderYet() && !wasPaused:
+		case in.eligible && in.noOtherHolderYet():
 			m.activate(now)
 		default:
 			m.wait(now)

@@ -29,7 +29,6 @@ func nodeWith(t *testing.T, leaseLeft time.Duration, twoVoters bool) *node {
 	n := &node{T: t, now: uptime.Instant(time.Hour)}
 	n.in = fallbackInput{lease: testLease, leaseLeft: testLease, eligible: true, twoVoters: twoVoters}
 	n.step()
-	n.now = n.now.Add(testLease - leaseLeft)
 	n.in.leaseLeft = leaseLeft
 	n.step()
 	return n
@@ -77,14 +76,6 @@ func TestFallbackContinuesFromTheLease(t *testing.T) {
 	if fenceCloses := clock.TimeoutWithin(testLease); testLease-lead >= fenceCloses {
 		t.Errorf("the fence closes after %v, before the fallback starts", fenceCloses)
 	}
-}
-
-// The other node may have served for any length of time while this one's clock stood still.
-func TestFallbackWaitsAfterAPause(t *testing.T) {
-	n := nodeWith(t, testLease/2, true)
-	n.in.leaseLeft = -1
-	n.step()
-	n.expect(waiting)
 }
 
 func TestFallbackDelayOutlastsEveryLease(t *testing.T) {

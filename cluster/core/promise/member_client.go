@@ -56,7 +56,7 @@ func (m *MemberClient) Step(now uptime.Instant, event ClientEvent) []ClientActio
 	}
 	config := m.voters.Index
 	actions := m.Client.Step(now, event)
-	m.updateExpiry(now, m.voters.Index != config)
+	m.updateExpiry(now, m.voters.Index != config, m.saysExpired(event))
 	m.challenged = m.contests.update(now, m.Client)
 
 	// A node that was restored from a backup has learned the voters from an earlier view. Its renewals would keep alive the
@@ -81,14 +81,31 @@ func (m *MemberClient) timingAt(now uptime.Instant) Timing {
 }
 
 // updateExpiry lets the lease from the previous voters count while a new voter has not responded yet.
-func (m *MemberClient) updateExpiry(now uptime.Instant, hasNewVoters bool) {
+func (m *MemberClient) updateExpiry(now uptime.Instant, hasNewVoters, hasExpiredAtVoter bool) {
 	if hasNewVoters {
 		m.carriedExpiry = m.expiry
 	}
-	if expiry := m.LeaseExpiry(); expiry != 0 {
+	switch expiry := m.LeaseExpiry(); {
+	case expiry != 0:
 		m.expiry = expiry
-	} else {
+	case hasExpiredAtVoter && now.Before(m.expiry) && !now.Before(m.carriedExpiry):
+		// This clock has stood still, as in a paused virtual machine, so the lease may have ended long ago.
+		m.expiry = max(now.Add(-2*m.timing.Lease), 1)
+	default:
 		m.expiry = min(max(now, m.carriedExpiry), m.expiry)
+	}
+}
+
+// saysExpired reports whether an event has a voter's notice that the client's session has expired. A voter that has restarted
+// offers a new session instead.
+func (m *MemberClient) saysExpired(event ClientEvent) bool {
+	switch event := event.(type) {
+	case Batch[ClientEvent]:
+		return slices.ContainsFunc(event, m.saysExpired)
+	case RenewResponse:
+		return event.LeaseID == m.id && event.Session == 0
+	default:
+		return false
 	}
 }
 
