@@ -7,23 +7,30 @@ import (
 	"vipd/cluster/uptime"
 )
 
+// Gaps are frequent if there are minGaps of them within gapWindow renewals. In a shorter window, even a cable that loses a third of
+// its frames would often look clean.
+const (
+	minGaps   = 5
+	gapWindow = 48
+)
+
 // renewalGaps follows the renewals of one peer. They arrive at a fixed interval, so a gap shows that some were lost.
 type renewalGaps struct {
 	lastAt uptime.Instant
-	endsAt [minLoss]uptime.Instant // of the latest gaps, the oldest first
+	endsAt [minGaps]uptime.Instant // of the latest gaps, the oldest first
 }
 
 func (g *renewalGaps) record(now uptime.Instant, interval time.Duration) {
 	if g.lastAt != 0 && now.Sub(g.lastAt) > interval*3/2 {
 		copy(g.endsAt[:], g.endsAt[1:])
-		g.endsAt[minLoss-1] = now
+		g.endsAt[minGaps-1] = now
 	}
 	g.lastAt = now
 }
 
-// areFrequent reports whether the last lossWindow intervals have had minLoss gaps. An outage, however long, is only one.
+// areFrequent reports whether the peer's renewals keep getting lost. An outage, however long, is only one gap.
 func (g *renewalGaps) areFrequent(now uptime.Instant, interval time.Duration) bool {
-	return g.endsAt[0] != 0 && now.Sub(g.endsAt[0]) < lossWindow*interval
+	return g.endsAt[0] != 0 && now.Sub(g.endsAt[0]) < gapWindow*interval
 }
 
 // LosesFromAll reports whether this node keeps losing the renewals of a witness, and does no better with any other member. The
