@@ -161,7 +161,8 @@ func (w *World) judgeEachOutage(events []row) (complaints []string) {
 }
 
 // judgeFrozen is for a world that has not changed since long before a time. Since then, each group that one of the healed hosts
-// could hold must have been served, apart from one planned move.
+// could hold must have been served, apart from one planned move. A cable that loses frames never stands still, so if its host
+// has the group, the failover that the table gives it may come at any time.
 func (w *World) judgeFrozen(since time.Time, healed []*Host) (complaints []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -172,7 +173,11 @@ func (w *World) judgeFrozen(since time.Time, healed []*Host) (complaints []strin
 			downtime += max(0, o.to.Sub(latest(o.from, since)))
 		}
 		couldHold := func(h *Host) bool { return h.couldHold(w.orders.groups[c.group]) }
-		if downtime > w.limit(c.group, plannedMove) && slices.ContainsFunc(healed, couldHold) {
+		rows := []row{plannedMove}
+		if c.lossyUntil.After(since) {
+			rows = append(rows, failover)
+		}
+		if downtime > w.limit(c.group, rows...) && slices.ContainsFunc(healed, couldHold) {
 			complaints = append(complaints, fmt.Sprintf("%s was down for %v after %s had healed", c, downtime, names(healed)))
 		}
 	}
