@@ -75,7 +75,15 @@ func (r *Raft) MarkDiverged(why error) error { return r.writeGuard.fail(diverged
 // CheckDisk starts a small write in the background, so that a hanging or failed disk is noticed.
 func (r *Raft) CheckDisk() {
 	r.checks.Go(func() {
-		_ = r.writeGuard.do("check the disk", r.Voter.flush) // Failed reports the error.
+		_ = r.writeGuard.do("check the disk", r.Voter.touch) // Failed reports the error.
+	})
+}
+
+// SyncDisk is like CheckDisk, but writes no data. It notices a device that hangs or has failed, and a file system that has become
+// read-only.
+func (r *Raft) SyncDisk() {
+	r.checks.Go(func() {
+		_ = r.writeGuard.do("check the disk", r.Voter.sync) // Failed reports the error.
 	})
 }
 

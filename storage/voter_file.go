@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -41,7 +43,7 @@ type Entry struct {
 }
 
 // LastQuorum records when this node last had a quorum, by its wall clock, and in which boot. It is saved only along
-// with other writes, so it may be ten seconds early after a power loss. Only the history uses it.
+// with other writes, so it may be 30 seconds early after a power loss. Only the history uses it.
 type LastQuorum struct {
 	At   time.Time `json:"at"`
 	Boot string    `json:"boot"`
@@ -141,11 +143,33 @@ func openVoterFile(disk *timedDisk, path string) (*voterFile, error) {
 	if err := v.change(func(s *voterState) { s.Opened++ }); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+	// Reading may have cached the file as one large page, all of which each write would put on the disk.
+	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 	return v, nil
 }
 
 // flush writes the current state durably, including the log's end and the last quorum.
 func (v *voterFile) flush() error { return v.change(func(*voterState) {}) }
+
+// touch is like flush, but writes only one page, because nothing in it is new that a voter must not forget. The current pair of
+// slots stays current: touch uses a slot of the other one, and skips a sequence number.
+func (v *voterFile) touch() error {
+	v.write.Lock()
+	defer v.write.Unlock()
+	next := *v.state.Load()
+	stale := slotsOf(next.Sequence + 1)
+	next.Sequence += 2
+	return v.store(next, stale[:1])
+}
+
+// sync opens the file for writing, and syncs it.
+func (v *voterFile) sync() error {
+	f, err := os.OpenFile(v.file.Name(), os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(v.disk.overwrite(v.file, nil), f.Close())
+}
 
 // change applies a change and writes the state durably. After an error the disk may have either state; memory keeps
 // the old one, and the next call writes the same slots.
@@ -155,15 +179,25 @@ func (v *voterFile) change(change func(*voterState)) error {
 	next := *v.state.Load()
 	change(&next)
 	next.Sequence++
+	return v.store(next, slotsOf(next.Sequence))
+}
+
+// slotsOf returns the offsets of the pair of slots for a sequence number.
+func slotsOf(sequence uint64) []int64 {
+	first := int64(sequence%2) * voterSlot
+	return []int64{first, first + voterFileSize/2}
+}
+
+// store writes a state at the given offsets. The caller holds the write lock.
+func (v *voterFile) store(next voterState, offsets []int64) error {
 	next.LogEnd = v.logEnd.Load()
 	next.LastQuorum = *v.lastQuorum.Load()
 	next.Applied = *v.applied.Load()
 	slot, err := next.marshal()
-	if err != nil {
-		return fmt.Errorf("write %s: %w", v.file.Name(), err)
+	if err == nil {
+		err = v.disk.overwrite(v.file, slot, offsets...)
 	}
-	first := int64(next.Sequence%2) * voterSlot
-	if err := v.disk.overwrite(v.file, slot, first, first+voterFileSize/2); err != nil {
+	if err != nil {
 		return fmt.Errorf("write %s: %w", v.file.Name(), err)
 	}
 	v.state.Store(&next)

@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// diskCheck is how often an idle node writes to its disk, so that it notices a hang or a failure before Raft needs the
-	// disk. A shorter interval would wear out the SD card of a typical witness.
-	diskCheck = 10 * time.Second
+	// An idle node tests its disk, so that it notices a hang or a failure before Raft needs the disk. It syncs more often than it
+	// writes, which would wear out the SD card of a typical witness.
+	idleSync  = 10 * time.Second
+	idleWrite = 30 * time.Second
 
 	// reportedHang is how long a write must be stuck before the node reports it. The report changes the order of
 	// succession, which a short hang is not worth.
@@ -74,10 +75,13 @@ func (d *diskMonitor) Run(ctx context.Context) error {
 	}
 }
 
-// checkIfIdle writes to the disk unless Raft has done so recently.
+// checkIfIdle tests the disk unless Raft has used it recently.
 func (d *diskMonitor) checkIfIdle() {
-	if !d.stores.WroteWithin(diskCheck) || d.stores.Voter.LastQuorumIsStale(diskCheck) {
+	switch {
+	case d.stores.Voter.LastQuorumIsStale(idleWrite):
 		d.stores.CheckDisk()
+	case !d.stores.WroteWithin(idleSync):
+		d.stores.SyncDisk()
 	}
 }
 
