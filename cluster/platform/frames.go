@@ -1,7 +1,6 @@
 package platform
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -45,18 +44,15 @@ func listenFrames(name string) (*frameSocket, error) {
 }
 
 func (s *frameSocket) Receive(buffer []byte) (n int, from [6]byte, err error) {
-	n, source, err := s.receive(buffer)
-	if source, ok := source.(*unix.SockaddrLinklayer); ok {
-		from = [6]byte(source.Addr[:])
-	}
-	return n, from, err
+	var source unix.RawSockaddrLinklayer
+	n, err = receiveFrom(s.rawSocket, buffer, &source)
+	return n, [6]byte(source.Addr[:]), err
 }
 
 func (s *frameSocket) Send(payload []byte, to [6]byte) error {
-	protocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, frameType))
-	target := &unix.SockaddrLinklayer{Ifindex: s.index, Protocol: protocol, Halen: uint8(len(to))}
+	target := unix.RawSockaddrLinklayer{Family: unix.AF_PACKET, Ifindex: int32(s.index), Protocol: swapped(frameType), Halen: uint8(len(to))}
 	copy(target.Addr[:], to[:])
-	return s.send(payload, target)
+	return sendTo(s.rawSocket, payload, &target)
 }
 
 // AcceptOnly also drops the frames for other hosts, and those for the VLANs on the interface, which the socket would otherwise get.

@@ -99,7 +99,11 @@ func (hostNetwork) LookUp(ctx context.Context, name string) ([]netip.Addr, error
 }
 
 func (hostNetwork) Listen(at netip.AddrPort) (net.Listener, error) {
-	return freebind().Listen(context.Background(), "tcp", at.String())
+	listener, err := freebind().Listen(context.Background(), "tcp", at.String())
+	if err != nil {
+		return nil, err
+	}
+	return tcpListener{listener}, nil
 }
 
 func (hostNetwork) Dial(ctx context.Context, from netip.Addr, to string) (net.Conn, error) {
@@ -111,15 +115,12 @@ func (hostNetwork) Dial(ctx context.Context, from netip.Addr, to string) (net.Co
 	if err != nil {
 		return nil, err
 	}
+	tcp := newTCPConn(conn)
 	// Set before connecting, the option would limit the handshake too.
-	raw, err := conn.(*net.TCPConn).SyscallConn()
-	if err == nil {
-		err = setsockopt(raw, unix.SOL_TCP, unix.TCP_USER_TIMEOUT, int(SendTimeout.Milliseconds()))
-	}
-	if err != nil {
+	if err := setsockopt(tcp.raw, unix.SOL_TCP, unix.TCP_USER_TIMEOUT, int(SendTimeout.Milliseconds())); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	return conn, nil
+	return tcp, nil
 }
 
 func (n hostNetwork) ListenPackets(at netip.AddrPort) (Packets, error) {

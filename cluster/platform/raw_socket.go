@@ -7,6 +7,7 @@ import (
 	"math"
 	"net"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
@@ -28,18 +29,44 @@ func (s rawSocket) Wait(drain func()) {
 	})
 }
 
-func (s rawSocket) receive(buffer []byte) (n int, from unix.Sockaddr, err error) {
-	if s.raw.Control(func(fd uintptr) { n, from, err = unix.Recvfrom(int(fd), buffer, 0) }) != nil {
-		return 0, nil, net.ErrClosed
-	}
-	return max(n, 0), from, err
+// sockaddr is an address in the kernel's format. RawSockaddrInet6 has room for an IPv4 address too.
+type sockaddr interface {
+	unix.RawSockaddrInet4 | unix.RawSockaddrInet6 | unix.RawSockaddrLinklayer
 }
 
-func (s rawSocket) send(packet []byte, to unix.Sockaddr) (err error) {
-	if s.raw.Control(func(fd uintptr) { err = unix.Sendto(int(fd), packet, 0, to) }) != nil {
-		return net.ErrClosed
-	}
+// receiveFrom and sendTo never block, so they bypass Go's scheduler. An ordinary system call wakes the runtime's monitor thread,
+// which costs an idle daemon more than the call itself.
+func receiveFrom[A sockaddr](s rawSocket, buffer []byte, from *A) (int, error) {
+	size := uint32(unsafe.Sizeof(*from))
+	return s.call(func(fd uintptr) (n, _ uintptr, errno unix.Errno) {
+		return unix.RawSyscall6(unix.SYS_RECVFROM, fd, uintptr(unsafe.Pointer(unsafe.SliceData(buffer))), uintptr(len(buffer)), 0,
+			uintptr(unsafe.Pointer(from)), uintptr(unsafe.Pointer(&size)))
+	})
+}
+
+func sendTo[A sockaddr](s rawSocket, packet []byte, to *A) error {
+	_, err := s.call(func(fd uintptr) (n, _ uintptr, errno unix.Errno) {
+		return unix.RawSyscall6(unix.SYS_SENDTO, fd, uintptr(unsafe.Pointer(unsafe.SliceData(packet))), uintptr(len(packet)), 0,
+			uintptr(unsafe.Pointer(to)), unsafe.Sizeof(*to))
+	})
 	return err
+}
+
+func (s rawSocket) call(transfer func(fd uintptr) (n, _ uintptr, errno unix.Errno)) (int, error) {
+	var n uintptr
+	var errno unix.Errno
+	switch err := s.raw.Control(func(fd uintptr) { n, _, errno = transfer(fd) }); {
+	case err != nil:
+		return 0, net.ErrClosed
+	case errno != 0:
+		return 0, errno
+	}
+	return int(n), nil
+}
+
+// swapped converts a number between the machine's byte order and the network's.
+func swapped(n uint16) uint16 {
+	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, n))
 }
 
 func (s rawSocket) setFilter(program []bpf.Instruction) (err error) {

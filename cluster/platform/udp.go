@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -53,14 +54,15 @@ func (u *udpSocket) enlargeBuffers() error {
 func (u *udpSocket) Port() int { return u.conn.LocalAddr().(*net.UDPAddr).Port }
 
 func (u *udpSocket) Receive(buffer []byte) (n int, from netip.AddrPort, err error) {
-	n, source, err := u.receive(buffer)
-	switch s := source.(type) {
-	case *unix.SockaddrInet4:
-		from = netip.AddrPortFrom(netip.AddrFrom4(s.Addr), uint16(s.Port))
-	case *unix.SockaddrInet6:
-		from = netip.AddrPortFrom(netip.AddrFrom16(s.Addr).Unmap(), uint16(s.Port))
+	var source unix.RawSockaddrInet6
+	if n, err = receiveFrom(u.rawSocket, buffer, &source); err != nil {
+		return 0, from, err
 	}
-	return n, from, err
+	ip := netip.AddrFrom16(source.Addr).Unmap()
+	if source.Family == unix.AF_INET {
+		ip = netip.AddrFrom4((*unix.RawSockaddrInet4)(unsafe.Pointer(&source)).Addr)
+	}
+	return n, netip.AddrPortFrom(ip, swapped(source.Port)), nil
 }
 
 func (u *udpSocket) AcceptOnly(tags []Tag) error {
@@ -71,7 +73,7 @@ func (u *udpSocket) AcceptOnly(tags []Tag) error {
 // Send ignores zones, because no node listens on a link-local address.
 func (u *udpSocket) Send(packet []byte, to netip.AddrPort) error {
 	if ip := to.Addr().Unmap(); ip.Is4() {
-		return u.send(packet, &unix.SockaddrInet4{Addr: ip.As4(), Port: int(to.Port())})
+		return sendTo(u.rawSocket, packet, &unix.RawSockaddrInet4{Family: unix.AF_INET, Addr: ip.As4(), Port: swapped(to.Port())})
 	}
-	return u.send(packet, &unix.SockaddrInet6{Addr: to.Addr().As16(), Port: int(to.Port())})
+	return sendTo(u.rawSocket, packet, &unix.RawSockaddrInet6{Family: unix.AF_INET6, Addr: to.Addr().As16(), Port: swapped(to.Port())})
 }
