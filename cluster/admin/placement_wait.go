@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"vipd/cluster/api"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
 	"vipd/cluster/status"
 )
 
@@ -24,8 +26,12 @@ func (h handler) awaitPlaced(ctx context.Context, result *api.ApplyResult) error
 		return true
 	}
 	h.awaitMembers(ctx, allHaveActed)
+	var pace loop.Pace
 	err := h.Waiter.WaitFor(ctx, func(s *state.State) (done bool) {
-		result.Unheld, done = h.unheldGroups(s, s.Catalog().Names)
+		began := time.Now()
+		if result.Unheld, done = h.unheldGroups(s, s.Catalog().Names); !done {
+			pace.Rest(ctx, began, loop.Tick)
+		}
 		return done
 	})
 	if err != nil {

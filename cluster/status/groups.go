@@ -117,8 +117,8 @@ func (c *cluster) reportedHolder(g *group) string {
 		if matches(g.assignment.Holder) {
 			return g.assignment.Holder
 		}
-		if i := slices.IndexFunc(c.nodeNames, matches); i >= 0 {
-			return c.nodeNames[i]
+		if i := slices.IndexFunc(c.involved[name], matches); i >= 0 {
+			return c.involved[name][i]
 		}
 	}
 	return ""
@@ -146,7 +146,7 @@ func (c *cluster) judgeOutage(g *group) {
 
 // runningScript describes the script, or whatever else, that a group is waiting for. It returns "" if there is none.
 func (c *cluster) runningScript(group string) string {
-	for _, node := range c.nodeNames {
+	for _, node := range c.involved[group] {
 		switch script := c.report(node).Scripts[group]; {
 		case script == "" || !c.isReporting(node):
 		case script == health.AwaitingLog:
@@ -277,7 +277,7 @@ func (c *cluster) judgeReachability(g *group) {
 				g.add(condition.GroupNotProbed, detail, time.Time{})
 				return
 			}
-			if !c.hasProber(address.Interface, g.holder) {
+			if !c.assumesProbers && !c.hasProber(address.Interface, g.holder) {
 				detail := noProber + " on " + address.Interface
 				if _, failedBefore := c.report(g.holder).Blackholed[g.spec.Name]; failedBefore {
 					detail += ", and it was unreachable when it was last probed there"

@@ -13,6 +13,7 @@
 package status
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -45,6 +46,9 @@ type Input struct {
 	Fitness placement.Health
 	// FirstSeen returns when the local node first noticed a condition, or the zero time. It may be nil.
 	FirstSeen func(condition.Condition) time.Time
+
+	// assumesProbers saves the search for each holder's probers, for a caller to whom an unverified group is as good as any.
+	assumesProbers bool
 }
 
 // Local holds the facts that only the local node knows.
@@ -184,6 +188,8 @@ type cluster struct {
 	// currentReports returns the reports of the nodes that are reporting.
 	currentReports func() map[string]health.Report
 	knownProbers   map[[2]string][]string // by interface and holder
+	// involved has the sorted nodes whose reports list a group as held, routed or in a handover, by group.
+	involved map[string][]string
 }
 
 func newCluster(in Input) *cluster {
@@ -195,8 +201,15 @@ func newCluster(in Input) *cluster {
 	c.currentReports = sync.OnceValue(c.collectReports)
 	c.knownProbers = map[[2]string][]string{}
 	c.groupNames = in.State.Catalog().Names
+	c.involved = make(map[string][]string, len(c.groupNames))
 	for _, name := range c.nodeNames {
 		c.nodes[name] = c.liveness(name)
+		report := c.report(name)
+		for _, groups := range []iter.Seq[string]{maps.Keys(report.Holds), maps.Keys(report.Routers), maps.Keys(report.Scripts)} {
+			for group := range groups {
+				c.involved[group] = append(c.involved[group], name)
+			}
+		}
 	}
 	for _, name := range c.groupNames {
 		c.groups[name] = c.judge(in.State.Groups[name])

@@ -3,6 +3,7 @@ package health
 import (
 	"maps"
 	"reflect"
+	"slices"
 )
 
 // Reports change all the time, and most changes affect no component. The functions in this file tell the kinds apart,
@@ -24,10 +25,31 @@ func (r Report) hasSameHealth(previous Report) bool {
 	return reflect.DeepEqual(r.withoutProgress(), previous.withoutProgress())
 }
 
+// withOtherHellos returns the peers whose hellos have become or ceased to be late or lossy. Only those have to know at once. On a
+// busy network, all hosts would otherwise tell each other about every late one, and so make more of them late.
+func (r Report) withOtherHellos(previous Report) (peers []string) {
+	for _, pair := range [][2]*Report{{&r, &previous}, {&previous, &r}} {
+		one, other := pair[0], pair[1]
+		for iface, late := range one.LateHellos {
+			isInBoth := func(peer string) bool { return slices.Contains(other.LateHellos[iface], peer) }
+			peers = append(peers, slices.DeleteFunc(slices.Clone(late), isInBoth)...)
+		}
+		for iface, lossy := range one.LossyHellos {
+			for peer := range lossy {
+				if _, isInBoth := other.LossyHellos[iface][peer]; !isInBoth {
+					peers = append(peers, peer)
+				}
+			}
+		}
+	}
+	return peers
+}
+
 func (r Report) withoutRoutine() Report {
 	r.Applied = 0
 	r.Disk.Write = 0
-	r.Released = nil // It is sent with the change of Holds.
+	r.LateHellos, r.LossyHellos = nil, nil // See withOtherHellos.
+	r.Released = nil                       // It is sent with the change of Holds.
 	r.IsolatedOn = maps.Clone(r.IsolatedOn)
 	for iface := range r.IsolatedOn {
 		r.IsolatedOn[iface] = 0
@@ -62,7 +84,6 @@ func (r Report) withoutProgress() Report {
 	r.NoOutsideMaster = nil
 	r.ServiceFailures = nil
 	r.NeighborTests = nil
-	r.LateHellos = nil
 	r.Frames = nil
 	r.ScriptDigests = nil
 	r.DeadLinks = nil

@@ -90,19 +90,17 @@ func (r *Reporter) SetStopping(stopping bool) {
 	loop.Wake(r.outdated, r.wake)
 }
 
-// restFactor is how long the Reporter rests after a report, as a multiple of the time that the report took. That is
-// normally a millisecond. An overloaded host would otherwise spend its CPU time on reporting problems instead of fixing
-// them. No rest is longer than a renewal interval, because a report that seems slow may have been interrupted by a stall,
-// after which the peers need the next one promptly.
-const restFactor = 5
+// maxRest is how long an overloaded host may postpone a report. It is normally a few milliseconds.
+const maxRest = loop.Tick / 2
 
 // Run publishes reports until ctx ends.
 func (r *Reporter) Run(ctx context.Context) error {
+	var pace loop.Pace
 	loop.Run(ctx, r.wake, func() time.Duration {
 		if loop.Woken(r.outdated) || r.isOutdatedBy(r.opts.Replica.View()) || r.isRepetitionDue() || r.isRecheckDue() {
 			began := time.Now()
 			r.report()
-			loop.Sleep(ctx, min(restFactor*time.Since(began), r.basis.State.Profile.Renew))
+			pace.Rest(ctx, began, maxRest)
 		}
 		if !r.recheckAt.IsZero() {
 			return min(time.Until(r.recheckAt), time.Until(r.repeatAt))
@@ -150,6 +148,7 @@ func (r *Reporter) report() {
 	newPeers := r.newPeers(cluster)
 	r.basis = cluster
 	report := r.compose(cluster)
+	concerned := slices.Compact(slices.Sorted(slices.Values(append(newPeers, report.withOtherHellos(cluster.Own())...))))
 
 	changed := false
 	if body := report.encode(); bytes.Equal(body, r.last.Body) {
@@ -170,8 +169,8 @@ func (r *Reporter) report() {
 		switch {
 		case changed || isDue:
 			r.opts.Peers.SendReport(datagram)
-		case len(newPeers) > 0:
-			r.opts.Peers.SendReportTo(newPeers, datagram)
+		case len(concerned) > 0:
+			r.opts.Peers.SendReportTo(concerned, datagram)
 		}
 	}
 }

@@ -99,6 +99,10 @@ func (s *Store) put(node string, seq uint64, report Report) bool {
 	if !stored {
 		return false
 	}
+	hasSameDoubts := reflect.DeepEqual(report.LateHellos, previous.LateHellos) && reflect.DeepEqual(report.NeighborTests, previous.NeighborTests)
+	if node != s.self && !hasSameDoubts {
+		s.DoubtsChanged.Notify()
+	}
 	restarted := previous.Incarnation != report.Incarnation
 	if !restarted && report.isRoutine(previous, s.view().Voters.Index) {
 		return false
@@ -117,10 +121,6 @@ func (s *Store) put(node string, seq uint64, report Report) bool {
 	}
 	if node != s.self && !maps.Equal(report.FailedProbes, previous.FailedProbes) {
 		s.ProbesChanged.Notify()
-	}
-	hasSameDoubts := reflect.DeepEqual(report.LateHellos, previous.LateHellos) && reflect.DeepEqual(report.NeighborTests, previous.NeighborTests)
-	if node != s.self && !hasSameDoubts {
-		s.DoubtsChanged.Notify()
 	}
 	return true
 }

@@ -17,9 +17,6 @@ import (
 	"vipd/cluster/uptime"
 )
 
-// restFactor is how long Outages rests after a snapshot, as a multiple of the time that the snapshot took.
-const restFactor = 5
-
 // OutagesOptions configure [Outages].
 type OutagesOptions struct {
 	Node  string // the name of this node
@@ -59,11 +56,12 @@ func NewOutages(opts OutagesOptions) *Outages {
 
 // Run takes snapshots until ctx ends.
 func (o *Outages) Run(ctx context.Context) error {
+	var pace loop.Pace
 	loop.Run(ctx, o.wake, func() time.Duration {
 		began := time.Now()
 		loss, lapse := o.opts.LastLoss(), o.opts.LastLapse()
 		o.sample(o.opts.Snapshot(), loss, lapse, o.opts.Clock.Now())
-		loop.Sleep(ctx, min(restFactor*time.Since(began), batchDelay/2))
+		pace.Rest(ctx, began, maxMeasureDelay)
 		return loop.UntilTick()
 	})
 	return nil
