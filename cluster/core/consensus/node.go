@@ -125,11 +125,25 @@ func (n *Node) Start() error {
 		return fmt.Errorf("start raft: %w", cmp.Or(n.fsm.restoreErr, err))
 	}
 	n.log.raft.Store(r)
+	n.campaignIfAlone()
 	n.goroutines.Go(n.compactLargeLog)
 	n.goroutines.Go(n.publishElections)
 	n.goroutines.Go(n.announceCommits)
 	n.goroutines.Go(n.stopOnDiskFailure)
 	return nil
+}
+
+// campaignIfAlone spares the only node of a cluster the wait for a leader's heartbeat. The library ends that wait when its timeout
+// is shortened.
+func (n *Node) campaignIfAlone() {
+	r := n.raft()
+	if n.transport.campaignDisabled.Load() || len(r.GetConfiguration().Configuration().Servers) != 1 {
+		return
+	}
+	config := r.ReloadableConfig()
+	for _, config.HeartbeatTimeout = range []time.Duration{heartbeatTimeout + 1, heartbeatTimeout} {
+		_ = r.ReloadConfig(config) // Both values are valid.
+	}
 }
 
 // Close stops Raft and waits for its goroutines.
