@@ -21,9 +21,7 @@ func (m *Member) stop(ctx context.Context) {
 	if err := m.handOver(ctx, func(string) {}); err != nil {
 		m.Log.Warn("stopped before everything was handed over", "error", err)
 	}
-	if err := m.Gossip.Leave(500 * time.Millisecond); err != nil {
-		m.Log.Debug("leave gossip", "error", err)
-	}
+	m.Gossip.Leave()
 }
 
 // stopDropped releases the addresses of a superseded node, which has no cluster to hand them to.

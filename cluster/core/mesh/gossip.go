@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -227,8 +228,29 @@ func addressNow(found Peer, member *state.Node) string {
 	return found.Meta.Address
 }
 
-// Leave announces that this node is leaving on purpose, and waits at most the given time.
-func (g *Gossip) Leave(timeout time.Duration) error { return g.list.Leave(timeout) }
+// toldOfLeave is how many members are told directly that this node leaves.
+const toldOfLeave = 3
+
+// Leave announces that this node is leaving on purpose, and returns when one member knows, or none has responded. memberlist would
+// wait for several rounds of gossip, but it also attaches the news to any ping.
+func (g *Gossip) Leave() {
+	_ = g.list.Leave(1) // This times out.
+	members := slices.DeleteFunc(g.Members(), func(p Peer) bool { return p.State != Alive || p.Name == g.delegate.options.Node })
+	members = members[:min(len(members), toldOfLeave)]
+	responded := make(chan bool, len(members))
+	for _, member := range members {
+		go func() {
+			at, _ := netip.ParseAddrPort(member.Addr) // Ping fails for an invalid address.
+			_, err := g.list.Ping(member.Name, net.UDPAddrFromAddrPort(at))
+			responded <- err == nil
+		}()
+	}
+	for range members {
+		if <-responded {
+			return
+		}
+	}
+}
 
 // Close stops gossip. Unless Leave was called before, the others consider this node failed.
 func (g *Gossip) Close() error {

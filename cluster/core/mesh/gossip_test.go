@@ -200,7 +200,7 @@ func TestRejoinAtAnotherAddress(t *testing.T) {
 	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
 	check(t, b.Join(t.Context(), []string{a.address}))
 	a.awaitState("b", Alive)
-	check(t, b.Leave(timeout))
+	b.Leave()
 	a.awaitState("b", Gone)
 
 	again := start(t, "b", 3, nil)
@@ -322,7 +322,7 @@ func TestConcurrentReadsDuringRestarts(t *testing.T) {
 			m, ok := a.Find("b")
 			return ok && m.Meta.Version == version && m.Addr == b.address
 		})
-		check(t, b.Leave(timeout))
+		b.Leave()
 		a.awaitState("b", Gone)
 		check(t, b.Close())
 	}
