@@ -3,12 +3,15 @@ package explain
 import (
 	"time"
 
+	"vipd/cluster/core/lease"
 	"vipd/cluster/uptime"
 	"vipd/vip/fence"
 )
 
-// FenceTimeout returns for how long the kernel keeps serving after a renewal of a lease of the given length.
-func FenceTimeout(lease time.Duration) time.Duration { return fence.Timeout(lease) }
+// FenceOpenFor returns for how long the kernel keeps serving after the last renewal of a lease, if the daemon goes on running.
+func FenceOpenFor(length time.Duration) time.Duration {
+	return max(fence.Timeout(length), length-lease.LastRefresh)
+}
 
 // Lapse is a period in which the fence was closed, although a renewal then arrived before the lease had expired.
 type Lapse struct{ Since, Until uptime.Instant }
@@ -21,7 +24,7 @@ func (t *Tracker) FenceArmed(now, deadline uptime.Instant, isPassing bool) {
 		t.lapse = Lapse{Since: t.fenceClosesAt, Until: now}
 		t.Lapsed.Notify()
 	}
-	t.fenceClosesAt = now.Add(FenceTimeout(deadline.Sub(now)))
+	t.fenceClosesAt = now.Add(fence.Timeout(deadline.Sub(now)))
 }
 
 // LastLapse returns the most recent Lapse, or the zero value.

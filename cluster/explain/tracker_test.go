@@ -9,6 +9,7 @@ import (
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/uptime"
 	"vipd/storage"
+	"vipd/vip/fence"
 )
 
 type fakeDisk struct{ last storage.LastQuorum }
@@ -91,6 +92,6 @@ func TestLateRenewalIsALapse(t *testing.T) {
 	renew(length / 2)
 	clustertest.Diff(t, "after a timely renewal", Lapse{}, tracker.LastLapse())
 	renew(length/2 + length - time.Millisecond)
-	want := Lapse{Since: uptime.Instant(length/2 + FenceTimeout(length)), Until: uptime.Instant(length/2 + length - time.Millisecond)}
+	want := Lapse{Since: uptime.Instant(length/2 + fence.Timeout(length)), Until: uptime.Instant(length/2 + length - time.Millisecond)}
 	clustertest.Diff(t, "after a late one", want, tracker.LastLapse())
 }

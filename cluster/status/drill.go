@@ -55,5 +55,5 @@ func (c *cluster) servedWhileSilent(node string) time.Duration {
 // DrillDowntime returns the part of a failover in which the old holder's fence may already be closed.
 func DrillDowntime(p state.Profile) time.Duration { return p.FailoverTime() - fenceOpenFor(p) }
 
-// fenceOpenFor returns for how long the kernel is certain to keep serving after a renewal.
-func fenceOpenFor(p state.Profile) time.Duration { return explain.FenceTimeout(p.Lease) - p.Margin }
+// fenceOpenFor returns for how long the kernel is certain to keep serving after the last renewal of a daemon that goes on running.
+func fenceOpenFor(p state.Profile) time.Duration { return explain.FenceOpenFor(p.Lease) - p.Margin }

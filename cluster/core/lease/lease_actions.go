@@ -2,6 +2,7 @@ package lease
 
 import (
 	"net/netip"
+	"time"
 
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/wire"
@@ -70,12 +71,22 @@ func (l *Lease) performOnce(a clientActions) (feedback promise.Batch[promise.Cli
 	return feedback
 }
 
-// refreshTimeouts restarts the kernel's timeouts during an extended lease. They are an eighth shorter than the time that is left,
-// and renewals do not restart them, because they do not move the deadline.
+// LastRefresh is how much of a lease must be left for a refresh. The fence cannot be armed for much less.
+const LastRefresh = 20 * time.Millisecond
+
+// refreshTimeouts restarts the kernel's timeouts while no renewal moves the deadline. They are an eighth shorter than the time that
+// is left, so each restart lets the host serve a little longer.
+//
+// When the lease is running out, that applies only to the fence. Scripts and units keep their eighth, in which they are killed.
 func (l *Lease) refreshTimeouts(now uptime.Instant) {
-	if left := l.gate.Deadline().Sub(now); left > l.ordinary && now.Sub(l.refreshedAt) > left/4 {
-		l.refreshedAt = now
-		l.holds.each((*scriptHolds).refresh)
-		l.gate.refresh()
+	left := l.gate.Deadline().Sub(now)
+	isExtended, isRunningOut := left > l.ordinary, left > LastRefresh && left < l.ordinary/2
+	if (!isExtended && !isRunningOut) || now.Sub(l.refreshedAt) <= left/4 {
+		return
 	}
+	l.refreshedAt = now
+	if isExtended {
+		l.holds.each((*scriptHolds).refresh)
+	}
+	l.gate.refresh()
 }
