@@ -122,6 +122,24 @@ func (m *Monitor) concerns(link string, bundled bool) bool {
 	return bundled || watched || m.uses[link] != nil
 }
 
+// WatchLink calls changed when the named link may have changed, or a member if it is a bond. [Monitor.Status] has the change by
+// then. WatchLink returns ctx's error when ctx is done.
+func (m *Monitor) WatchLink(ctx context.Context, name string, changed func()) error {
+	isBundle := func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return hasMembers(m.statuses[name].Kind)
+	}
+	concerns := func(link string, bundled bool) bool { return link == name || (bundled && isBundle()) }
+	return m.reader.Watch(ctx, concerns, func() (time.Duration, error) {
+		if isBundle() {
+			m.refreshOrWarn()
+		}
+		changed()
+		return time.Hour, nil
+	})
+}
+
 // Refresh reads the state of the links now and reports changes.
 func (m *Monitor) Refresh() error {
 	m.reading.Lock()

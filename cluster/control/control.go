@@ -90,6 +90,7 @@ type Control struct {
 	// Health.
 	Health       *health.Store
 	Checks       *check.Monitor
+	Conflicts    *serving.ConflictProbe
 	reporter     *health.Reporter
 	udpProbe     *probe.UDP
 	tcpProbe     *probe.TCP
@@ -108,7 +109,6 @@ type Control struct {
 	Fallback    *vrrprouter.Fallback
 	Notifier    *hook.Notifier
 	takeovers   *consensus.Syncer
-	conflicts   *serving.ConflictProbe
 	attacher    *hook.Attacher
 	scriptFiles *hook.ScriptFiles
 	routed      *hook.RoutingFence
@@ -164,7 +164,7 @@ func (c *Control) addHealth() {
 		Scripts:        c.core.Scripts,
 		Units:          c.core.Systemd,
 		Host:           c.core.Host,
-		Bonds:          o.Links,
+		Links:          o.Links,
 		Connect:        o.Kernel.Connect,
 		Peers:          checkPeers{c},
 		HolderOf:       func(group string) string { return c.Health.Cluster().HolderToTest(group) },
@@ -253,7 +253,7 @@ func (c *Control) Run(ctx context.Context) error {
 		c.leadership.Run,
 		// Addresses, virtual routers and hooks.
 		c.Addresses.Run, c.Addresses.WatchHost, c.Addresses.TestAsStandby, c.Addresses.RecordUnreleased,
-		c.takeovers.Run, c.conflicts.Run, c.Routers.Run, c.Fallback.Run,
+		c.takeovers.Run, c.Conflicts.Run, c.Routers.Run, c.Fallback.Run,
 		c.routes.Run, c.attacher.Run, c.scriptFiles.Run, c.routed.Run,
 		// The clients' TCP connections.
 		c.Connections.Run, c.Tickler.Run,

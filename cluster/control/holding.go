@@ -90,7 +90,7 @@ func (c *Control) addHolder() {
 		Due:      c.Addresses.Unrecorded,
 		Triggers: []*loop.Topic{c.Addresses.ActiveChanged().Later(), c.core.Lease.Changes()},
 	})
-	c.conflicts = serving.NewConflictProbe(serving.ConflictProbeOptions{
+	c.Conflicts = serving.NewConflictProbe(serving.ConflictProbeOptions{
 		Log:           o.Log,
 		Replica:       c.core.Raft,
 		Gate:          c.core.Gate,
@@ -195,7 +195,7 @@ func (c *Control) reportHolding(report *health.Report) {
 	report.Networks = held.Networks
 	report.Gateways = held.Gateways
 	report.InUse = map[string]string{}
-	for ip, mac := range c.conflicts.InUse() {
+	for ip, mac := range c.Conflicts.InUse() {
 		report.InUse[ip.String()] = c.Health.Cluster().HostOf(mac)
 	}
 

@@ -88,6 +88,7 @@ type Core struct {
 	Gate         *lease.Gate
 	BootID       string
 	manager      *lease.Manager
+	will         *lease.Will
 	host         *lease.Host
 	server       *lease.Server
 	announcer    platform.Announcer
@@ -131,7 +132,7 @@ func (c *Core) Run(ctx context.Context) error {
 		// The log.
 		c.leadership.Run, c.configuration.Run, c.watchDisk, c.rememberSpec, c.verifier.Run, c.signIfUnsigned,
 		// The lease.
-		c.manager.Run, c.registrar.Run, c.server.Run, c.announcer.Run, c.watchFence, c.host.GuardFile.Run,
+		c.manager.Run, c.will.Run, c.registrar.Run, c.server.Run, c.announcer.Run, c.watchFence, c.host.GuardFile.Run,
 	)
 }
 

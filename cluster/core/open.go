@@ -134,6 +134,10 @@ func (c *Core) openLease() error {
 	})
 	c.Lease = c.manager.Lease
 	c.Voter = c.manager.Voter
+	c.will = lease.NewWill(lease.WillOptions{
+		Node: c.Self.Node, Log: c.Log, Replica: c.Raft, Lease: c.Lease, RestartHold: c.RestartHold, Store: c.options.Will,
+		Seal: c.Peers.SealInAdvance, SealChanged: &c.Gossip.Links.Changed,
+	})
 	c.openServer()
 	c.openRegistration()
 	return nil

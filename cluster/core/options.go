@@ -42,6 +42,7 @@ type Options struct {
 	Network      platform.Network
 	Kernel       platform.Kernel
 	RuntimeStore platform.RuntimeStore // keeps the voter's grants until the next reboot
+	Will         platform.Will
 
 	// Observer explains lost leases.
 	Observer lease.Observer

@@ -214,7 +214,7 @@ func (c *Core) Services() Services {
 		Gate:            c.Gate,
 		Fence:           c.Gate.Fence,
 		Server:          c.server,
-		Scripts:         lease.Hooks{Executor: c.options.Programs, Lease: c.Lease, View: c.View},
+		Scripts:         lease.Hooks{Executor: c.options.Programs, Lease: c.Lease, Will: c.will, View: c.View},
 		Units:           &lease.Units{Permits: c.options.Permits, Lease: c.Lease, View: c.View},
 		Systemd:         c.options.Systemd,
 		Prepared:        preparedFile{c.options.Dir},

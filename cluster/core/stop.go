@@ -71,6 +71,9 @@ func (c *Core) saveRestartHold() error {
 	if c.manager.WasSuspended() {
 		return errors.New("keep the addresses for a restart: the machine was suspended")
 	}
+	if _, err := c.will.Suspend(); err != nil {
+		return fmt.Errorf("keep the addresses for a restart: %w", err)
+	}
 	leaseState, err := json.Marshal(c.Lease.State())
 	if err != nil {
 		return fmt.Errorf("keep the addresses for a restart: %w", err)

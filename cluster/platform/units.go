@@ -11,6 +11,8 @@ import (
 type Systemd interface {
 	// State returns the state of any unit.
 	State(ctx context.Context, unit string) (UnitState, error)
+	// Watch calls changed when the result of State may have changed. It returns when ctx ends, or with an error.
+	Watch(ctx context.Context, unit string, changed func()) error
 	// MayControl returns an error unless the node file lets the daemon control a unit.
 	MayControl(unit string) error
 	// Check returns an error unless a unit could be reserved. It changes nothing.
@@ -29,7 +31,9 @@ type Systemd interface {
 // UnitState is what a health check needs to know about a unit.
 type UnitState struct {
 	IsActive bool
-	Text     string // such as "failed (exit-code)"
+	// IsRestarting is set while systemd has a job that will make the unit active.
+	IsRestarting bool
+	Text         string // such as "failed (exit-code)"
 }
 
 // Permits are the permissions of units to run on this host. They outlast the daemon.
@@ -63,6 +67,12 @@ var ErrNoSystemd = errors.New("the daemon does not run under systemd")
 
 // State implements Systemd.
 func (NoUnits) State(context.Context, string) (UnitState, error) { return UnitState{}, ErrNoSystemd }
+
+// Watch implements Systemd.
+func (NoUnits) Watch(ctx context.Context, _ string, _ func()) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
 
 // MayControl implements Systemd.
 func (NoUnits) MayControl(string) error { return ErrNoSystemd }

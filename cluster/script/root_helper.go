@@ -117,14 +117,19 @@ func (h *rootHelper) start(ctx context.Context) (net.Conn, error) {
 	return conn, nil
 }
 
+// Builtins stand in for programs with [Command.System], by name. They are for what happens too often to start a process each time.
+type Builtins map[string]func(ctx context.Context, args []string) (output string, err error)
+
 // ServeRoot is the main function of the root helper. It is like [Serve], except that the helper at the other end of the socket says
 // when the lease ends.
-func ServeRoot(ctx context.Context, socket string) error {
+func ServeRoot(ctx context.Context, socket string, builtins Builtins) error {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socket})
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.CloseRead() })() // This ends the requests.
-	return newServer(conn, NewLease(func() bool { return true })).serve(ctx, conn)
+	s := newServer(conn, NewLease(func() bool { return true }))
+	s.builtins = builtins
+	return s.serve(ctx, conn)
 }

@@ -22,9 +22,10 @@ func Serve(ctx context.Context, input io.Reader, output io.Writer, lease *Lease)
 }
 
 type server struct {
-	runner *Runner
-	lease  *Lease
-	root   *rootHelper // nil if this process runs all scripts itself
+	runner   *Runner
+	lease    *Lease
+	root     *rootHelper // nil if this process runs all scripts itself
+	builtins Builtins
 
 	mu        sync.Mutex
 	responses *json.Encoder
@@ -85,7 +86,16 @@ func (s *server) run(ctx, lease context.Context, r request) response {
 	if s.root != nil && isRoot(r.Policy.userOf(r.Command)) {
 		return s.root.relay(ctx, lease, r)
 	}
-	output, err := s.runner.exec(ctx, lease, r.Policy, r.Command)
+	var output string
+	var err error
+	if builtin := s.builtins[r.Command.Path]; builtin != nil && r.Command.System {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(lease, cancel)() // That is how killAll ends it.
+		output, err = builtin(ctx, r.Command.Args)
+	} else {
+		output, err = s.runner.exec(ctx, lease, r.Policy, r.Command)
+	}
 	return response{Output: output, Cancelled: err != nil && ctx.Err() != nil, Failure: failureOf(err)}
 }
 

@@ -66,6 +66,17 @@ func (dir Permits) Existing() (units []string) {
 	return units
 }
 
+// RevokeAll revokes every permit, and returns when the units have been killed.
+func (dir Permits) RevokeAll() (err error) {
+	for _, unit := range dir.Existing() {
+		p, openErr := dir.open(unit, 0)
+		if err = errors.Join(err, openErr); openErr == nil {
+			err = errors.Join(err, p.Revoke(), p.Close())
+		}
+	}
+	return err
+}
+
 func (p *permit) SetAddresses(ips []netip.Addr) error {
 	var text []byte
 	for _, ip := range ips {
@@ -89,13 +100,12 @@ const keeperTimeout = 2 * time.Second
 
 func (p *permit) Revoke() error {
 	p.Expire()
-	err := os.Remove(p.file.Name())
 	for began := time.Now(); unix.Flock(int(p.file.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil; time.Sleep(time.Millisecond) {
 		if time.Since(began) > keeperTimeout {
 			return fmt.Errorf("%s has not killed its unit within %v", keeperOf(filepath.Base(p.file.Name())), keeperTimeout)
 		}
 	}
-	return err
+	return os.Remove(p.file.Name()) // This comes last, so that the next process waits too if this one dies.
 }
 
 func (p *permit) Close() error { return errors.Join(p.Deadline.Close(), p.file.Close()) }

@@ -2,6 +2,7 @@ package unit
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -14,7 +15,7 @@ import (
 	"vipd/cluster/script"
 )
 
-// Systemd implements [platform.Systemd] with systemctl. As root, that program needs no D-Bus daemon.
+// Systemd implements [platform.Systemd] with systemctl and a [Bus]. As root, neither needs a D-Bus daemon.
 type Systemd struct {
 	programs script.Executor
 	allowed  atomic.Pointer[[]string]
@@ -49,19 +50,28 @@ func (s *Systemd) show(ctx context.Context, unit string, names ...string) (map[s
 	return properties, err
 }
 
-// State implements [platform.Systemd]. A unit counts as active if `systemctl is-active` would say so.
-func (s *Systemd) State(ctx context.Context, unit string) (platform.UnitState, error) {
-	p, err := s.show(ctx, unit, "LoadState", "ActiveState", "Result")
-	state := platform.UnitState{Text: p["ActiveState"]}
-	switch result := p["Result"]; {
-	case slices.Contains([]string{"active", "reloading", "refreshing"}, state.Text):
-		state.IsActive = true
-	case p["LoadState"] != "loaded":
-		state.Text = p["LoadState"]
-	case result != "" && result != "success":
-		state.Text += " (" + result + ")"
+// State implements [platform.Systemd].
+func (s *Systemd) State(ctx context.Context, unit string) (state platform.UnitState, err error) {
+	text, err := s.query(ctx, unit)
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &state)
 	}
 	return state, err
+}
+
+// Watch implements [platform.Systemd].
+func (s *Systemd) Watch(ctx context.Context, unit string, changed func()) error {
+	for known := ""; ; changed() {
+		var err error
+		if known, err = s.query(ctx, unit, known); err != nil {
+			return err
+		}
+	}
+}
+
+// query has the root helper call [Bus.Query].
+func (s *Systemd) query(ctx context.Context, args ...string) (string, error) {
+	return s.programs.Exec(ctx, script.Command{Path: StateQuery, Args: args, System: true})
 }
 
 // Reserve implements [platform.Systemd].

@@ -83,7 +83,7 @@ func (m *Member) probeOutside(ctx context.Context, byInterface map[string][]neti
 		if cluster.SharesMAC(name) != "" {
 			return outcome{} // A frame from a standby would divert the holder's traffic.
 		}
-		used, err := m.options.Kernel.Probe(ctx, name, byInterface[name], cluster.MACs())
+		used, err := m.Control.Conflicts.ProbeAhead(ctx, name, byInterface[name])
 		return outcome{used, err}
 	}
 	outside := map[netip.Addr]string{}

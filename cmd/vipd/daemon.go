@@ -41,6 +41,7 @@ type daemon struct {
 	scripts *script.Helper
 	units   *unit.Systemd
 	alarms  alarms // tell the process behind scripts when the lease ends
+	will    platform.Will
 	node    *cluster.Node
 	http    *httpProcess  // nil if the node file configures no HTTP listener
 	ready   chan struct{} // closed when the node has started
@@ -94,7 +95,10 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+	will, closeWill := openWill(file, logger)
+	defer closeWill()
 	d := &daemon{
+		will:    will,
 		flags:   f,
 		level:   level,
 		alarms:  alarms,
@@ -189,6 +193,7 @@ func (d *daemon) options(
 			Network:      platform.HostNetwork(d.log),
 			Kernel:       kernel,
 			RuntimeStore: runtimeStoreOf(file),
+			Will:         d.will,
 		},
 		Advertise:    file.AdvertisedAt(),
 		Socket:       func() (net.Listener, error) { return api.Listen(file.Socket, access) },

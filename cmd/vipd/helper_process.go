@@ -45,9 +45,11 @@ func (a alarms) close() {
 	a.addresses.Close()
 }
 
-// logFormatVariable passes log.format to the helper process. The node file may have become invalid since the daemon
-// read it.
-const logFormatVariable = "VIPD_LOG_FORMAT"
+// These variables pass settings to the helper process. The node file may have become invalid since the daemon read it.
+const (
+	logFormatVariable = "VIPD_LOG_FORMAT"
+	willVariable      = "VIPD_WILL"
+)
 
 // helperCommand returns the commands that start the helper process; see [script.Helper]. The process inherits the
 // daemon's capabilities, because it has to change the user of each script and to remove addresses.
@@ -61,6 +63,7 @@ func helperCommand(alarms alarms, file nodefile.File) func(context.Context) *exe
 			"INVOCATION_ID=" + os.Getenv("INVOCATION_ID"), // tells the process whether it runs under systemd
 			"JOURNAL_STREAM=" + os.Getenv("JOURNAL_STREAM"),
 			logFormatVariable + "=" + file.Log.Format,
+			willVariable + "=" + willOf(file),
 		}
 		cmd.Stderr = os.Stderr
 		cmd.ExtraFiles = []*os.File{alarms.scripts.File(), alarms.addresses.File()}
@@ -100,6 +103,7 @@ func serveHelper(ctx context.Context, dataDir string, stdout, stderr io.Writer) 
 	leaseEnd := time.Now().Add(alarms.addresses.Remaining())
 	alarms.close()
 	watchers.Wait()
+	addresses.executeWill(os.Getenv(willVariable))
 	addresses.removeAfter(func() (time.Duration, error) {
 		if left := time.Until(leaseEnd); left > 0 {
 			return left, nil

@@ -16,6 +16,7 @@ import (
 
 	"vipd/cluster/core/state"
 	"vipd/cluster/script"
+	"vipd/cluster/unit"
 	"vipd/cmd/manpage"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/cmd/vipd/web"
@@ -167,7 +168,7 @@ func execute(cmd *cobra.Command, f flags, stdout, stderr io.Writer) error {
 	case f.helper:
 		return serveHelper(ctx, f.dataDir, stdout, stderr)
 	case f.rootHelper != "":
-		return script.ServeRoot(ctx, f.rootHelper)
+		return script.ServeRoot(ctx, f.rootHelper, script.Builtins{unit.StateQuery: new(unit.Bus).Query})
 	case f.keep != "":
 		return keep(ctx, f.keep, stderr)
 	case f.cleanUp:

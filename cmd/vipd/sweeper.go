@@ -20,7 +20,7 @@ type sweeper struct {
 	log     *slog.Logger
 }
 
-// cleanUp implements --clean-up. It does the helper process's last job after systemd has killed that process.
+// cleanUp implements --clean-up. It does the helper process's last jobs after systemd has killed that process.
 func cleanUp(f flags, stderr io.Writer) error {
 	file, err := f.loadNodeFile()
 	if err != nil { // The daemon may have been started before the mistake was made.
@@ -37,7 +37,9 @@ func cleanUp(f flags, stderr io.Writer) error {
 	if file.Realtime {
 		_ = realtime.Become() // If this fails, it has failed for the daemon too, which has logged the remedy.
 	}
-	sweeper{dataDir: file.DataDir, log: log}.removeAfter(fence.Remaining)
+	s := sweeper{dataDir: file.DataDir, log: log}
+	s.executeWill(willOf(file))
+	s.removeAfter(fence.Remaining)
 	return nil
 }
 

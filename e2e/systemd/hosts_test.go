@@ -21,6 +21,8 @@ func TestHosts(t *testing.T) {
 	s := newScenario(t, debian, builtPackage(t))
 	s.each((*host).boot)
 	s.part("quick start", s.quickStart)
+	s.part("restart of the service", s.restartService)
+	s.part("crash", s.crashHolder)
 	s.part("reboot", s.rebootHolder)
 	s.part("uninstall", s.uninstall)
 	s.part("node file", s.formByNodeFile)
@@ -52,6 +54,30 @@ func (s *scenario) quickStart() {
 	s.hosts[2].expect(example.command("curl http"), regexp.MustCompile("Welcome to nginx"))
 	s.hosts[0].run("systemctl start nginx")
 	w.awaitHolder("host1")
+}
+
+// A restart that systemd was asked for moves nothing, also after systemd has replaced itself.
+func (s *scenario) restartService() {
+	h := s.hosts[0]
+	h.run("vipctl status --wait; systemctl daemon-reexec; sleep 1.5; vipctl events | grep -c ' → ' >/run/moves")
+	h.run("systemctl restart nginx; sleep 1.5; vipctl status --wait; vipctl events | grep -c ' → ' | cmp - /run/moves")
+}
+
+// Whether or not the helper process dies too, the voters are told. The lease would run out much later.
+func (s *scenario) crashHolder() {
+	const lease = 4 * time.Second
+	holder := s.hosts[0]
+	holder.run("vipctl profile --renew 800ms --lease " + lease.String())
+	w := s.watch()
+	for _, whom := range []string{"main", "all"} {
+		holder.run("vipctl move web host1 && vipctl status --wait && until vipctl status | grep 'One node can fail'; do sleep .1; done")
+		before := time.Now()
+		holder.run("systemctl kill --signal=KILL --kill-who=" + whom + " vipd")
+		w.awaitHolder("host2")
+		w.checkDowntime(before, lease/20)
+		holder.run("systemctl start vipd && vipctl status --wait")
+	}
+	holder.run("vipctl move web host1 && vipctl move web --auto && vipctl profile lan")
 }
 
 // openPorts opens the cluster's ports in the firewall, now and after a reboot.

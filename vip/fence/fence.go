@@ -476,6 +476,20 @@ func (f *Fence) Close() error {
 	return nil
 }
 
+// ShutThen shuts the fence of a process that has died, if it exists, and then calls next. Closing the connection can take
+// milliseconds, which next does not wait for.
+func ShutThen(next func() error) error {
+	return withConn(func(c *nftables.Conn) error {
+		for _, t := range newTables(Name) {
+			c.FlushSet(t.timers.timers)
+			if err := c.Flush(); err != nil && !errors.Is(err, unix.ENOENT) {
+				return fmt.Errorf("shut the fence: %w", err)
+			}
+		}
+		return next()
+	})
+}
+
 // Remaining returns for how much longer the fence of any process stays open. It returns 0 if the fence is shut or does
 // not exist.
 func Remaining() (time.Duration, error) {

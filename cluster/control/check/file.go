@@ -18,8 +18,9 @@ import (
 
 // fileRunner reads the number in a file, like keepalived's track_file: a missing file and an empty one count as 0. Any other file
 // without a number counts as 0 too, but the result says that the check is broken.
-func fileRunner(path string) runFunc {
+func fileRunner(path string, e *events) runFunc {
 	return func(context.Context) outcome {
+		e.watchFile(path)
 		n, err := numberIn(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):

@@ -13,7 +13,7 @@ func TestFileCheckDoesNotQuoteTheFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte("sesame\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if text := fileRunner(path)(t.Context()).Text; strings.Contains(text, "sesame") {
+	if text := fileRunner(path, nil)(t.Context()).Text; strings.Contains(text, "sesame") {
 		t.Errorf("the result reveals the file: %s", text)
 	}
 }
@@ -26,11 +26,11 @@ func TestUnusableFileIsReported(t *testing.T) {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if o := fileRunner(path)(t.Context()); o.IsBroken != wantBroken {
+		if o := fileRunner(path, nil)(t.Context()); o.IsBroken != wantBroken {
 			t.Errorf("the result for %q is %+v", content, o)
 		}
 	}
-	if !fileRunner(dir)(t.Context()).IsBroken || fileRunner(filepath.Join(dir, "missing"))(t.Context()).IsBroken {
+	if !fileRunner(dir, nil)(t.Context()).IsBroken || fileRunner(filepath.Join(dir, "missing"), nil)(t.Context()).IsBroken {
 		t.Error("a directory must be reported, and a missing file must not")
 	}
 }

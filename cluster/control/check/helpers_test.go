@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"testing"
 
 	"vipd/bond"
@@ -25,6 +26,11 @@ type fakeLinks struct{ status bond.Status }
 
 func (f fakeLinks) Status(string) (bond.Status, error) { return f.status, nil }
 
+func (fakeLinks) WatchLink(ctx context.Context, _ string, _ func()) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
 // hostMonitor returns a monitor of node a that may run no scripts.
 func hostMonitor(view *state.State, host fakeHost, bonds fakeLinks) *Monitor {
 	return NewMonitor(Options{
@@ -36,7 +42,7 @@ func hostMonitor(view *state.State, host fakeHost, bonds fakeLinks) *Monitor {
 		Replica:        clustertest.ReplicaOf(view),
 		Scripts:        script.NewRunner(script.Policy{}),
 		Host:           host,
-		Bonds:          bonds,
+		Links:          bonds,
 		OnChange:       func() {},
 	})
 }
@@ -62,5 +68,5 @@ func notifications(m *Monitor) <-chan struct{} {
 var connect = platform.HostKernel(clustertest.Quiet()).Connect
 
 func taskOf(c state.Check, run runFunc) *task {
-	return &task{job: job{check: c}, clock: platform.HostClock(), run: run, turn: make(chan struct{}, 1)}
+	return &task{job: job{check: c}, clock: platform.HostClock(), run: run, turn: make(chan struct{}, 1), events: newEvents(&fileWatch{})}
 }

@@ -26,7 +26,7 @@ func (m *Monitor) interfaceRunner(name string) runFunc {
 // bondRunner checks that a bond has enough usable links: all of them, unless the check names a number.
 func (m *Monitor) bondRunner(b *state.BondCheck) runFunc {
 	return func(context.Context) outcome {
-		s, err := m.opts.Bonds.Status(b.Name)
+		s, err := m.opts.Links.Status(b.Name)
 		if err != nil {
 			return failed(err)
 		}

@@ -11,7 +11,7 @@ type runFunc func(context.Context) outcome
 
 // runFuncOf returns the implementation of a check. Each kind of check is a field of state.Check, and package spec
 // guarantees that exactly one is set.
-func (m *Monitor) runFuncOf(c state.Check, connect ConnectFunc) runFunc {
+func (m *Monitor) runFuncOf(c state.Check, connect ConnectFunc, e *events) runFunc {
 	switch {
 	case c.Script != nil:
 		return scriptRunner(m.opts.Scripts, *c.Script)
@@ -22,11 +22,11 @@ func (m *Monitor) runFuncOf(c state.Check, connect ConnectFunc) runFunc {
 	case c.DNS != nil:
 		return dnsRunner(*c.DNS)
 	case c.Process != nil:
-		return processRunner(c.Process)
+		return processRunner(c.Process, e)
 	case c.Unit != "":
 		return unitRunner(m.opts.Units, c.Unit, c.Timeout)
 	case c.File != "":
-		return fileRunner(c.File)
+		return fileRunner(c.File, e)
 	case c.Ping != nil:
 		return pingRunner(c.Ping, c.Timeout)
 	case c.ARP != nil:

@@ -28,7 +28,7 @@ func once(t *testing.T, m *Monitor, c state.Check) outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	return m.runFuncOf(c, m.opts.Connect)(ctx)
+	return m.runFuncOf(c, m.opts.Connect, nil)(ctx)
 }
 
 func expect(t *testing.T, o outcome, ok bool, text string) {
@@ -221,7 +221,7 @@ func TestProcess(t *testing.T) {
 	name := fmt.Sprintf("vp%d", os.Getpid())
 	long := name + "-with-a-long-name"
 	m := hostMonitor(state.New(), fakeHost{}, fakeLinks{})
-	check := func(p state.ProcessCheck) runFunc { return m.runFuncOf(state.Check{Process: &p}, nil) }
+	check := func(p state.ProcessCheck) runFunc { return m.runFuncOf(state.Check{Process: &p}, nil, nil) }
 	byName := check(state.ProcessCheck{Name: name, Quorum: 1})
 	byLong := check(state.ProcessCheck{Name: long, Quorum: 1})
 	run := func(r runFunc) outcome { return r(t.Context()) }

@@ -32,7 +32,7 @@ type Options struct {
 	Scripts script.Executor
 	Units   Units
 	Host    Host
-	Bonds   Bonds
+	Links   Links
 	Connect ConnectFunc
 	Peers   Peers
 	// HolderOf returns the node that serves a group now, or "" if there is none that this node could test. It is called only for
@@ -50,17 +50,20 @@ type Host interface {
 	Interfaces() (map[string]vip.Interface, error)
 }
 
-// Bonds reads the state of a bond, like [bond.Monitor].
-type Bonds interface {
+// Links reads the state of a bond and reports the changes of any link, like [bond.Monitor].
+type Links interface {
 	Status(name string) (bond.Status, error)
+	WatchLink(ctx context.Context, name string, changed func()) error
 }
 
-// Monitor runs each check in its own goroutine. A check runs once per interval, however many groups use it.
+// Monitor runs each check in its own goroutine. A check runs once per interval and after each of its events, however many groups use
+// it.
 type Monitor struct {
 	opts     Options
 	wake     chan struct{}
 	duration *prometheus.GaugeVec
-	runs     sync.WaitGroup // one goroutine per task
+	runs     sync.WaitGroup // the goroutines of the tasks
+	files    fileWatch
 
 	mu    sync.Mutex
 	tasks map[string]*task // by the name of the check
@@ -86,6 +89,7 @@ type task struct {
 	run    runFunc
 	clock  platform.Clock
 	turn   chan struct{} // is full during a run, because runs must not overlap
+	events *events
 	dialed lastDialed
 	result *debouncer
 	cancel context.CancelFunc
@@ -199,13 +203,15 @@ func (m *Monitor) start(ctx context.Context, name string, j job, now time.Time) 
 	if !t.result.AsClient {
 		t.result.startBy = now.Add(c.StartPeriod)
 	}
-	run := m.runFuncOf(c, t.dialed.follow(m.opts.Connect))
+	t.events = newEvents(&m.files)
+	run := m.runFuncOf(c, t.dialed.follow(m.opts.Connect), t.events)
 	t.run = func(ctx context.Context) outcome {
 		timer := prometheus.NewTimer(prometheus.ObserverFunc(m.duration.WithLabelValues(name).Set))
 		defer timer.ObserveDuration()
 		return run(ctx)
 	}
 	m.runs.Go(func() { t.repeat(ctx, now, func(o outcome) { m.record(ctx, name, t, o) }) })
+	m.runs.Go(func() { m.follow(ctx, c, t.events) })
 	return t
 }
 
@@ -238,7 +244,7 @@ func (m *Monitor) Once(ctx context.Context, checks []state.Check) map[string]Sta
 	ctx, cancel := context.WithTimeout(ctx, OnceTimeout)
 	defer cancel()
 	try := func(c state.Check) (status Status) {
-		t := task{job: job{check: c}, run: m.runFuncOf(c, m.opts.Connect), clock: m.opts.Clock, turn: make(chan struct{}, 1)}
+		t := task{job: job{check: c}, run: m.runFuncOf(c, m.opts.Connect, nil), clock: m.opts.Clock, turn: make(chan struct{}, 1)}
 		t.runOnce(ctx, func(o outcome) {
 			result := newDebouncer(c, time.Now())
 			result.add(time.Now(), o)

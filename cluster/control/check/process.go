@@ -14,9 +14,10 @@ import (
 
 // processRunner counts matching processes in /proc. It looks at the matches of the previous run first. While enough of
 // them are alive, a run does not have to scan all processes.
-func processRunner(p *state.ProcessCheck) runFunc {
+func processRunner(p *state.ProcessCheck, e *events) runFunc {
 	var last procfs.Procs
 	return func(context.Context) outcome {
+		defer func() { e.watchProcesses(oldest(last, p)) }()
 		if p.QuorumMax == 0 && len(last) > 0 {
 			last = matching(last, p)
 			if len(last) >= p.Quorum {
@@ -30,6 +31,14 @@ func processRunner(p *state.ProcessCheck) runFunc {
 		last = matching(all, p)
 		return processOutcome(len(last), p)
 	}
+}
+
+// oldest returns as many of the matches as the check needs. It cannot fail for lack of processes while they all live.
+func oldest(matches procfs.Procs, p *state.ProcessCheck) (pids []int) {
+	for _, proc := range matches[:min(len(matches), p.Quorum)] {
+		pids = append(pids, proc.PID)
+	}
+	return pids
 }
 
 func processOutcome(n int, p *state.ProcessCheck) outcome {

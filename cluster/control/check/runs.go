@@ -4,30 +4,35 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"vipd/cluster/loop"
 )
 
 // maxLateness is how long after its timeout a running process notices that.
 const maxLateness = 500 * time.Millisecond
 
-// repeat starts a run at due and then once per interval, and passes each outcome to record. It returns when ctx has ended and
-// the last run has returned.
+// repeat starts a run at due, once per interval and after each event, and passes each outcome to record. It returns when ctx has
+// ended and the last run has returned.
 func (t *task) repeat(ctx context.Context, due time.Time, record func(outcome)) {
+	defer func() {
+		t.turn <- struct{}{} // Otherwise a peer's retest could still use the events.
+		t.events.close()
+	}()
 	interval := t.check.Interval
-	for {
+	for isEarly := false; ctx.Err() == nil; isEarly = t.events.await(ctx, due) {
+		slot := time.Now()
+		if !isEarly {
+			slot, due = due, due.Add(interval)
+		}
 		// record may wait for a peer's retest while that peer waits for one here, so it must not hold up the end of the turn.
 		var recording sync.WaitGroup
-		t.runOnce(ctx, func(o outcome) { recording.Go(func() { record(o) }) })
+		t.runOnce(ctx, func(o outcome) {
+			o.Slot = slot
+			recording.Go(func() { record(o) })
+		})
 		recording.Wait()
 		// The schedule does not drift with the duration of the runs. A run that is only a little late still takes place, because
 		// the default timeout ends the previous one just after it was due.
-		due = due.Add(interval)
 		for time.Since(due) > interval/10 {
 			due = due.Add(interval)
-		}
-		if !loop.Sleep(ctx, time.Until(due)) {
-			return
 		}
 	}
 }

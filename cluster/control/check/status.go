@@ -60,17 +60,20 @@ type outcome struct {
 	IsBroken   bool       // see Status
 	Scope      Scope      // set only if the debouncer wouldFail
 	Reaches    netip.Addr // see Status
-	// Began is when the run began.
-	Began time.Time
+	// Began is when the run began. Slot is when it was due, or when its event came.
+	Began, Slot time.Time
 }
 
 func failed(err error) outcome { return outcome{Text: script.OneLine(err.Error())} }
 
 // debouncer turns outcomes into a Status by keepalived's rules: the first outcome takes effect at once, and after that
-// the state changes only after rise successes or fall failures in a row.
+// the state changes only after rise successes or fall failures in a row. Events cause further runs, so at most one outcome per
+// interval counts towards those.
 type debouncer struct {
 	Status
 	rise, fall int
+	interval   time.Duration
+	countedAt  time.Time // the Slot of the last outcome in the streak
 	hasRun     bool
 	hasPassed  bool
 	streak     int       // consecutive outcomes that contradict State
@@ -80,7 +83,7 @@ type debouncer struct {
 }
 
 func newDebouncer(c state.Check, now time.Time) *debouncer {
-	d := &debouncer{Status: Status{State: Waiting, Since: now}, rise: c.Rise, fall: c.Fall}
+	d := &debouncer{Status: Status{State: Waiting, Since: now}, rise: c.Rise, fall: c.Fall, interval: c.Interval}
 	d.passedAt = now.Add(-c.Interval) // Whatever the first run finds may have begun before it.
 	if c.InitFail {
 		d.State = Failing
@@ -117,7 +120,10 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 	case !d.hasRun && now.Before(d.startBy):
 		observed = Starting
 	}
-	d.streak++
+	if d.streak == 0 || o.Slot.Sub(d.countedAt) >= d.interval {
+		d.streak++
+		d.countedAt = o.Slot
+	}
 	switch {
 	case observed == d.State:
 		d.streak = 0

@@ -23,6 +23,8 @@ const (
 	// probeSpacing is the time between the starts of two probes. It limits how many sockets are open at once while thousands of
 	// grants arrive.
 	probeSpacing = 20 * time.Millisecond
+	// freeFor is how long after a probe an address may be used without another. RFC 5227 even waits for two seconds.
+	freeFor = time.Second
 )
 
 // ProbeFunc returns the MAC addresses of the hosts that use any of the given addresses on an interface's network. It
@@ -58,6 +60,12 @@ type ConflictProbe struct {
 	started int                         // how many probes have started
 	newest  map[netip.Addr]probeAttempt // each address's newest probe under its current grant
 	inUse   map[netip.Addr]net.HardwareAddr
+	freeAt  map[addressOnLink]time.Time // when ProbeAhead last found an address free
+}
+
+type addressOnLink struct {
+	ip   netip.Addr
+	link string
 }
 
 // probeAttempt is one probe of one address.
@@ -72,6 +80,7 @@ func NewConflictProbe(opts ConflictProbeOptions) *ConflictProbe {
 		opts:   opts,
 		wake:   loop.Subscribe(opts.Replica.Commits().Later(), opts.GateChanged.Later()),
 		newest: map[netip.Addr]probeAttempt{},
+		freeAt: map[addressOnLink]time.Time{},
 	}
 }
 
@@ -149,7 +158,11 @@ func (p *ConflictProbe) probe(ctx context.Context, byLink map[string][]netip.Add
 	ips := flatten(byLink)
 	number := p.recordStart(ips)
 	probeLink := func(link string) map[netip.Addr]net.HardwareAddr {
-		users, err := p.opts.Probe(ctx, link, byLink[link], p.opts.MemberMACs())
+		unknown := p.takeUnknown(link, byLink[link])
+		if len(unknown) == 0 {
+			return nil
+		}
+		users, err := p.opts.Probe(ctx, link, unknown, p.opts.MemberMACs())
 		if err != nil && ctx.Err() == nil {
 			p.opts.Log.Warn("conflict probe failed; serving the addresses anyway", "interface", link, "error", err)
 		}
@@ -169,6 +182,32 @@ func (p *ConflictProbe) probe(ctx context.Context, byLink map[string][]netip.Add
 		p.opts.Log.Error("not serving an address that another host is using", "address", ip, "mac", users[ip].String())
 	}
 	loop.Wake(p.wake)
+}
+
+// ProbeAhead probes addresses that this node may be about to get, and returns the hosts that use them. If the node does get a free
+// one at once, it does not probe it again.
+func (p *ConflictProbe) ProbeAhead(ctx context.Context, link string, ips []netip.Addr) (map[netip.Addr]net.HardwareAddr, error) {
+	users, err := p.opts.Probe(ctx, link, ips, p.opts.MemberMACs())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.freeAt, func(_ addressOnLink, at time.Time) bool { return time.Since(at) > freeFor })
+	for _, ip := range ips {
+		delete(p.freeAt, addressOnLink{ip, link})
+		if err == nil && users[ip] == nil {
+			p.freeAt[addressOnLink{ip, link}] = time.Now()
+		}
+	}
+	return users, err
+}
+
+// takeUnknown returns those of ips that ProbeAhead has not just found free. Each of its results counts only once.
+func (p *ConflictProbe) takeUnknown(link string, ips []netip.Addr) []netip.Addr {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(ips), func(ip netip.Addr) bool {
+		defer delete(p.freeAt, addressOnLink{ip, link})
+		return time.Since(p.freeAt[addressOnLink{ip, link}]) <= freeFor
+	})
 }
 
 // recordStart returns the number of a new probe of ips, which supersedes their earlier probes.

@@ -270,7 +270,8 @@ func (p *planner) recordYields(o observation) {
 // because it is the worst successor.
 func (p *planner) holderMayNotHaveClaimed(o observation, group string, address state.Address) bool {
 	isRecent := func(t uptime.Instant) bool { return o.now.Sub(t) < o.view.Profile.Lease }
-	return isRecent(p.ages.since[address]) || (isRecent(o.leaseAcquiredAt) && !o.heldElsewhere(group, o.leaseAcquiredAt))
+	// A new address may be served at once, and the claim has to be in place before that holder's lease can expire.
+	return isRecent(p.ages.since[address].Add(-o.view.Profile.Renew)) || (isRecent(o.leaseAcquiredAt) && !o.heldElsewhere(group, o.leaseAcquiredAt))
 }
 
 // rankFor returns the node's rank in the line of succession for a group. A successor that could not hold the group

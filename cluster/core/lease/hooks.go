@@ -17,6 +17,7 @@ import (
 type Hooks struct {
 	script.Executor
 	Lease *Lease
+	Will  *Will
 	View  func() *state.State
 }
 
@@ -48,6 +49,11 @@ func (h Hooks) Exec(ctx context.Context, c script.Command) (output string, err e
 	ips := g.IPs()
 	c.Leased = slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !h.Lease.gate.permitsWithoutLease(ip) })
 	if c.Leased {
+		resume, err := h.Will.Suspend()
+		if err != nil {
+			return "", fmt.Errorf("%w: %w", script.ErrCannotRun, err)
+		}
+		defer resume()
 		if !h.Lease.holds.scripts.begin(ips) {
 			return "", script.ErrLeaseEnded
 		}

@@ -16,6 +16,7 @@ import (
 type Lease struct {
 	*leaseStatus
 
+	id       promise.LeaseID
 	gate     *Gate
 	holds    *holds
 	steps    *stepper
@@ -41,6 +42,7 @@ func newLeaseID(hold *RestartHold) promise.LeaseID {
 func newLease(o Options, shared sharedParts, id promise.LeaseID, predecessor *savedState) *Lease {
 	l := &Lease{
 		leaseStatus: &leaseStatus{clock: o.Clock, log: o.Log, changed: shared.changed, status: Status{AcquiredAt: uptime.Never}},
+		id:          id,
 		gate:        o.Gate,
 		holds:       newHolds(o.Gate, o.ScriptAlarm, o.Log),
 		steps:       shared.steps,

@@ -60,6 +60,28 @@ func TestNothingIsReleasedBeforeItIsRemoved(t *testing.T) {
 	}
 }
 
+// A will frees the address at once. A renewal that it has overtaken does not take the address back, even after a lease.
+func TestWill(t *testing.T) {
+	v, now := started("n1")
+	holder, next := NewClient(7, 0, fast), NewClient(8, 0, fast)
+	for rank, m := range []*Client{holder, next} {
+		exchange(now, m, v, VotersCommitted{1, []string{"n1"}})
+		exchange(now, m, v, Want{Address: x1, Generation: 1, Rank: rank})
+	}
+	late := holder.Step(now.Add(fast.Renew), Tick{})[0].(SendRequest).Request
+	for range 10 {
+		for _, request := range []RenewRequest{Will(7, 1, fast.Lease), late} {
+			v.Step(now, request)
+			if v.Owner(x1) != 8 {
+				t.Fatalf("after %+v, the address is granted to client %d", request, v.Owner(x1))
+			}
+		}
+		now = now.Add(fast.Renew)
+		exchange(now, next, v, Tick{})
+		v.Step(now, Tick{})
+	}
+}
+
 // Clients wait from the release until the successor has its grant, so a lost release must not cost half a renewal interval.
 func TestLostReleaseIsRepeatedSoon(t *testing.T) {
 	v, now := started("n1")

@@ -241,7 +241,8 @@ func (x *explorer) useAddress(i int) {
 	}
 }
 
-// restartClient restarts a client. The new one may or may not know its predecessor's ID.
+// restartClient restarts a client. The new one may or may not know its predecessor's ID. The old one's will stays in
+// flight like any request, so it can arrive at any later time, and again and again.
 func (x *explorer) restartClient(i int) {
 	if !x.clientRestarts {
 		return
@@ -252,6 +253,10 @@ func (x *explorer) restartClient(i int) {
 	}
 	for _, previous := range []LeaseID{0, dead} {
 		s := x.load()
+		if old := s.clients[i]; x.wills {
+			will := Will(alive, old.voters.Index, old.timing.Lease)
+			s.links[0] = append(s.links[0][:min(len(s.links[0]), x.slots-1)], message{request: &will})
+		}
 		for _, v := range s.voters {
 			if t := v.sessions[alive]; t != nil {
 				delete(v.sessions, alive)

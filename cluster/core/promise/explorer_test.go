@@ -24,6 +24,7 @@ type searchSpace struct {
 	voterReboots    bool              // voters reboot
 	voterResumes    bool              // voters restart with their saved state
 	clientRestarts  bool              // clients restart
+	wills           bool              // and a will is sent for the dead one
 	clientResumes   bool              // clients restart and resume their lease
 	rival           bool              // a competing client claims and releases the address
 	leases          bool              // the client requests longer and shorter leases

@@ -64,6 +64,7 @@ func withConfigs(names ...[]string) searchSpace {
 
 var searches = []search{
 	oneVoter("the client restarts", searchSpace{clientRestarts: true}),
+	oneVoter("the client dies and leaves a will", searchSpace{clientRestarts: true, wills: true}),
 	oneVoter("the client withdraws its claim", searchSpace{wants: []Want{chosen, none}}),
 	twoClients("two voters", 2, searchSpace{}),
 	oneVoter("the client resumes its lease", searchSpace{wants: []Want{chosen, none}, clientResumes: true}),
@@ -83,6 +84,9 @@ var longSearches = []search{
 	oneVoter("the client retains the address against a rival", searchSpace{wants: []Want{chosen, retained}, rival: true}),
 	oneVoter("the client and the voter restart", searchSpace{
 		clientRestarts: true, voterReboots: true, voterResumes: true,
+	}),
+	oneVoter("the client leaves a will, and the voter restarts", searchSpace{
+		clientRestarts: true, wills: true, voterReboots: true, voterResumes: true,
 	}),
 	oneVoter("the lease changes, and the voter restarts", searchSpace{
 		leases: true, voterReboots: true, voterResumes: true,

@@ -160,6 +160,8 @@ func (a *adversary) argument(ctx context.Context, m method, parameter reflect.Ty
 		return prepareOf(pick(groupsOf(a.world.setup)...))
 	case *wire.Report:
 		return wire.Report{Node: a.node(), Incarnation: "forged", Seq: a.number(), Body: []byte(`{"applied":1}`)}
+	case *func():
+		return func() {}
 	case *func() string:
 		return func() string { return "a lie" }
 	case *chan<- struct{}:

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"vipd/cluster/platform"
 	"vipd/cluster/script"
 )
 
@@ -32,6 +33,7 @@ const ignoresSIGTERMFor = 2 * time.Second
 type helper struct {
 	daemon                    *process
 	scriptAlarm, addressAlarm *alarm
+	will                      []platform.Datagram
 }
 
 func newHelper(daemon *process) *helper {

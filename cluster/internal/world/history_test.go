@@ -61,7 +61,7 @@ func TestHistoryMatchesReality(t *testing.T) {
 		event     event
 	}{
 		"kill -9":                    {state.DaemonKilled, lease, onHolder(2*time.Second, kill)},
-		"kill -9 and quick restart":  {state.DaemonKilled, unknown, onHolder(100*time.Millisecond, kill)},
+		"kill -9 and quick restart":  {state.DaemonKilled, lease, onHolder(100*time.Millisecond, kill)},
 		"kill -9 after partitions":   {state.DaemonKilled, lease, killAfterPartitions},
 		"power loss":                 {state.HostRebooted, lease, onHolder(5*time.Second, powerOff)},
 		"SIGSTOP":                    {state.DaemonStalled, lease, onHolder(1500*time.Millisecond, halt)},

@@ -25,6 +25,7 @@ type Host struct {
 	portOffset  int      // is added to the default ports at the next start
 	disk        *disk
 	unit        loop.Mutex   // held while the daemon is being started or stopped
+	unitChanged loop.Topic   // stands for the signals of systemd
 	serviceDown atomic.Bool  // makes ServiceCheck fail on this host
 	booting     atomic.Bool  // the services are still starting
 	announced   atomic.Int64 // how many addresses the host has announced
@@ -223,7 +224,7 @@ func (w *World) awaitWrites() {
 }
 
 // crash ends the daemon's process at once. The caller holds the world's mu.
-func (h *Host) crash(notifyPeers bool) {
+func (h *Host) crash(hostSurvives bool) {
 	p := h.process
 	if p == nil {
 		return
@@ -233,7 +234,10 @@ func (h *Host) crash(notifyPeers bool) {
 	p.dead = true
 	p.wake()
 	p.helper.killLeased()
-	h.world.network.close(p, notifyPeers)
+	if boot := h.boots; hostSurvives {
+		h.world.after(willDelay, func() { p.helper.executeWill(boot) })
+	}
+	h.world.network.close(p, hostSurvives)
 	p.end()
 }
 

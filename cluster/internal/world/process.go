@@ -69,6 +69,7 @@ func (h *Host) start() (*process, error) {
 			Network:      p,
 			Kernel:       processKernel{p},
 			RuntimeStore: processRuntimeStore{p},
+			Will:         p.helper,
 			Programs:     p.helper,
 			Systemd:      processSystemd{p},
 			Permits:      processSystemd{p},

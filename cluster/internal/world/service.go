@@ -38,6 +38,7 @@ func ServiceCheck() state.Check {
 // SetService breaks or repairs a host's service.
 func (h *Host) SetService(up bool) {
 	h.world.fault(func() { h.serviceDown.Store(!up) }, "the service on %s is up: %t", h.Name, up)
+	h.unitChanged.Notify()
 }
 
 // BindServiceToVIPs makes a host's service refuse connections to its loopback address.

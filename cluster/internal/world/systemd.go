@@ -58,6 +58,7 @@ func (h *Host) killUnit() {
 	if h.service.isRunning {
 		h.world.note("%s no longer runs on %s", serviceUnit, h.Name)
 		h.world.change(h, func() { h.service.isRunning, h.service.isActive = false, false })
+		h.unitChanged.Notify()
 	}
 }
 
@@ -87,6 +88,14 @@ func (s processSystemd) State(context.Context, string) (state platform.UnitState
 		return nil
 	})
 	return state, err
+}
+
+// Watch implements platform.Systemd.
+func (s processSystemd) Watch(ctx context.Context, _ string, changed func()) error {
+	return loop.Await(ctx, func() (bool, error) {
+		changed()
+		return false, nil
+	}, &s.host.unitChanged)
 }
 
 // Reserve implements platform.Systemd.
@@ -145,6 +154,7 @@ func (s processSystemd) Start(ctx context.Context, _ string) error {
 		h.world.checkUnitRunsAlone(h)
 		h.world.after(prepareTime, func() {
 			h.world.change(h, func() { unit.isActive = unit.isActive || (unit.isRunning && unit.starts == start) })
+			h.unitChanged.Notify()
 		})
 		return nil
 	})
@@ -172,6 +182,7 @@ func (s processSystemd) Stop(ctx context.Context, _ string) error {
 	err := s.call(func() error {
 		isRunning = unit.isRunning
 		h.world.change(h, func() { unit.isActive = false })
+		h.unitChanged.Notify()
 		start := unit.starts
 		takes += unit.slowness
 		h.world.after(takes, func() {
@@ -246,11 +257,16 @@ func (p openPermit) Addresses() []netip.Addr {
 // Revoke implements platform.Permit.
 func (p openPermit) Revoke() error {
 	return p.call(func() error {
-		p.host.killUnit()
 		p.file.until = 1
-		p.host.service.permit = nil
+		p.host.revokePermit()
 		return nil
 	})
+}
+
+// revokePermit kills the unit. The caller holds the world's mu.
+func (h *Host) revokePermit() {
+	h.killUnit()
+	h.service.permit = nil
 }
 
 // Close implements platform.Permit.

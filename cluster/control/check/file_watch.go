@@ -1,0 +1,113 @@
+package check
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+// fileChanges omits IN_MODIFY, because a file is empty for a moment while a shell rewrites it. Package fsnotify cannot wait for
+// IN_CLOSE_WRITE instead.
+const fileChanges = unix.IN_CLOSE_WRITE | unix.IN_MOVED_TO | unix.IN_MOVED_FROM | unix.IN_DELETE | unix.IN_DELETE_SELF | unix.IN_ATTRIB
+
+// fileWatch is the one inotify instance of all file checks, because a user may have only 128. The zero value is ready to use, and
+// it is safe for concurrent use.
+type fileWatch struct {
+	mu      sync.Mutex
+	inotify *os.File // nil while nothing is watched
+	fd      int
+	watched map[*events][2]watchedName
+}
+
+// watchedName is an entry of a watched directory, or the watched file itself if the name is empty.
+type watchedName struct {
+	descriptor int
+	name       string
+}
+
+// add watches the name in its directory, and the file to which it leads now. Either may be missing, so each run calls add again.
+func (w *fileWatch) add(path string, e *events) {
+	entry, target := watchedName{name: filepath.Base(path)}, watchedName{}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.inotify == nil && w.open() != nil {
+		return
+	}
+	entry.descriptor, _ = unix.InotifyAddWatch(w.fd, filepath.Dir(path), fileChanges)
+	target.descriptor, _ = unix.InotifyAddWatch(w.fd, path, fileChanges)
+	before := w.watched[e]
+	w.watched[e] = [2]watchedName{entry, target}
+	w.dropUnused(before)
+}
+
+func (w *fileWatch) open() (err error) {
+	if w.fd, err = unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC); err != nil {
+		return err
+	}
+	w.inotify, w.watched = os.NewFile(uintptr(w.fd), "inotify"), map[*events][2]watchedName{}
+	go w.read(w.inotify)
+	return nil
+}
+
+func (w *fileWatch) remove(e *events) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	names, exists := w.watched[e]
+	if !exists {
+		return
+	}
+	delete(w.watched, e)
+	w.dropUnused(names)
+	if len(w.watched) == 0 {
+		w.inotify.Close()
+		w.inotify = nil
+	}
+}
+
+// dropUnused removes those of the watches that no check needs any more. The caller holds mu.
+func (w *fileWatch) dropUnused(names [2]watchedName) {
+	for _, name := range names {
+		isUsed := false
+		for _, others := range w.watched {
+			if isUsed = others[0].descriptor == name.descriptor || others[1].descriptor == name.descriptor; isUsed {
+				break
+			}
+		}
+		if !isUsed && name.descriptor > 0 {
+			_, _ = unix.InotifyRmWatch(w.fd, uint32(name.descriptor)) // The kernel has removed the watch of a deleted file.
+		}
+	}
+}
+
+// read passes the kernel's events on until inotify is closed.
+func (w *fileWatch) read(inotify *os.File) {
+	buffer := make([]byte, 16<<10)
+	for {
+		n, err := inotify.Read(buffer)
+		if err != nil {
+			return
+		}
+		for rest := buffer[:n]; len(rest) > 0; {
+			var event unix.InotifyEvent
+			header, _ := binary.Decode(rest, binary.NativeEndian, &event) // The kernel returns only whole events.
+			end := header + int(event.Len)
+			w.notify(watchedName{int(event.Wd), string(bytes.TrimRight(rest[header:end], "\x00"))})
+			rest = rest[end:]
+		}
+	}
+}
+
+func (w *fileWatch) notify(changed watchedName) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for e, names := range w.watched {
+		if slices.Contains(names[:], changed) {
+			e.notify()
+		}
+	}
+}
