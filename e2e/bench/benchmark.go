@@ -40,8 +40,8 @@ func massFailoverSettings(bin string, addresses int) []setting {
 
 // benchmarkSettings holds the rows of each section of the benchmark.
 type benchmarkSettings struct {
-	failover, crowd, scale []setting
-	witness                setting
+	failover, announced, crowd, scale []setting
+	witness                           setting
 }
 
 func newBenchmarkSettings(bin string) benchmarkSettings {
@@ -63,8 +63,9 @@ func newBenchmarkSettings(bin string) benchmarkSettings {
 			pick("keepalived", "keepalived:100ms"),
 			[]setting{{id: "keepalived:10ms", product: keepalived{advert: 10 * time.Millisecond}, window: time.Second}},
 		),
-		crowd:   pick("vipd", "keepalived"),
-		witness: variant("witness", 3, vipd{witness: true}),
+		announced: announcedSettings(bin),
+		crowd:     pick("vipd", "keepalived"),
+		witness:   variant("witness", 3, vipd{witness: true}),
 		scale: []setting{
 			variant("3-hosts", 3, vipd{extraGroups: 99}),
 			variant("30-hosts", 30, vipd{extraGroups: 99}),
@@ -104,6 +105,7 @@ func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error 
 	fewRuns := min(*runs, 5)
 	batches := slices.Concat(
 		[]batch{{settings: settings.failover, jobs: r.trialJobs(benchmarkedFaults, *runs), timeLimit: failoverTimeLimit}},
+		[]batch{{settings: settings.announced, jobs: r.trialJobs(announcedFaults, min(*runs, 7))}},
 		oneAtATime(slices.Concat(settings.failover, []setting{settings.witness}), r.idleJob()),
 		oneAtATime(settings.scale, append([]job{r.idleJob()}, r.trialJobs([]fault{cableCut}, fewRuns)...)...),
 		oneAtATime(settings.crowd, r.trialJobs(crowdedFaults, fewRuns)...),

@@ -44,6 +44,19 @@ func (v benchmarkView) Downtime() table {
 	return t
 }
 
+// Announced returns the table of the faults that announce themselves.
+func (v benchmarkView) Announced() table {
+	t := table{{"", "vipd", "vipd, 100 groups", "keepalived, 100 ms adverts"}}
+	for _, f := range announcedFaults {
+		row := []string{f.title}
+		for _, s := range v.settings.announced {
+			row = append(row, v.Results.cell(s.id, f.id).summary(f))
+		}
+		t = append(t, row)
+	}
+	return t
+}
+
 // Crowd returns the table of the section with 10,000 connections.
 func (v benchmarkView) Crowd() table {
 	t := table{{"", "Planned move: downtime", "Planned move: connections", "Cable cut: downtime", "Cable cut: connections"}}

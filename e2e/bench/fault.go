@@ -47,6 +47,9 @@ var (
 	deadService = fault{id: "service", title: "The service dies", inject: killService, killsService: true}
 	cleanStop   = fault{id: "stop", title: "The daemon is stopped cleanly", inject: stopCleanly, mustMove: true, timesClients: true}
 	plannedMove = fault{id: "move", title: "An operator moves the VIP", inject: moveVIP, mustMove: true, timesClients: true}
+
+	daemonCrash       = fault{id: "crash", title: "The protocol's process is killed", inject: killProtocolProcess}
+	partitionedHolder = fault{id: "partition", title: "The holder is partitioned, but clients reach it", inject: partitionHolder}
 )
 
 // withCrowd returns a variant of a fault with 10,000 open connections.
@@ -70,9 +73,9 @@ var (
 		{id: "pull", title: "The holder's cable is pulled", inject: pullCable, timesClients: true},
 		{id: "replug", title: "That cable is plugged in", prepare: failOverAfter(pullCable), inject: rejoin, transient: true},
 		deadService,
-		{id: "partition", title: "The holder is partitioned, but clients reach it", inject: partitionHolder},
+		partitionedHolder,
 		{id: "kill", title: "All processes are killed", inject: killAll},
-		{id: "crash", title: "The protocol's process is killed", inject: killProtocolProcess},
+		daemonCrash,
 		{id: "hang", title: "All processes hang", inject: suspendAll},
 		{id: "delete", title: "The address is deleted by hand", inject: deleteAddress},
 	}

@@ -23,6 +23,8 @@ type keepalived struct {
 	bfd bool
 	// checked adds a health check of the echo server.
 	checked bool
+	// tracks adds what [tracking] needs.
+	tracks bool
 }
 
 // keepalivedTuning enables intervals below a second, and protects the VRRP process from a busy host. Without the higher
@@ -47,6 +49,18 @@ const keepalivedCheck = `vrrp_script echo {
   script /usr/bin/check-echo
   user root
   interval 1
+}
+`
+
+// keepalivedTracking uses a script, because track_process does not work in a network namespace.
+const keepalivedTracking = `vrrp_script process {
+  script "/usr/bin/pidof ` + trackedProcess + `"
+  user root
+  interval 1
+}
+track_file fault {
+  file ` + trackedFile + `
+  weight 0
 }
 `
 
@@ -96,6 +110,10 @@ func (k keepalived) files(host int) map[string]string {
 		files["/usr/bin/check-echo"] = checkScript
 		config += keepalivedCheck
 		tracked += track("script", "echo")
+	}
+	if k.tracks {
+		config += keepalivedTracking
+		tracked = track("script", "process") + track("interface", trackedLink) + track("file", "fault")
 	}
 	for i, addresses := range slices.Collect(slices.Chunk(manyAddresses(k.addresses), 16)) {
 		config += fmt.Sprintf(keepalivedInstance,

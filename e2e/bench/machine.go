@@ -30,6 +30,8 @@ type machine struct {
 	needsReboot bool
 	// echo is the socket of the service. Closing it kills the service.
 	echo net.Listener
+	// tracked is the process that the product tracks, if it has been looked up.
+	tracked processes
 
 	// power serialises boot and powerOff, because a fence agent can cut the power at any time.
 	power sync.Mutex

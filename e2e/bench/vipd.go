@@ -30,6 +30,8 @@ type vipd struct {
 	fallback bool
 	// checked adds a health check of the echo server.
 	checked bool
+	// tracks adds the checks for [tracking].
+	tracks bool
 }
 
 func (v vipd) programs() []string { return []string{filepath.Join(v.bin, "vipd")} }
@@ -51,6 +53,11 @@ func (v vipd) specification() string {
 	if v.checked {
 		options += ", checks: [echo]"
 		text = fmt.Sprintf("checks:\n- {name: echo, tcp: \"127.0.0.1:%d\", interval: 1s}\n", echoPort) + text
+	}
+	if v.tracks {
+		options += ", checks: [process, link, file]"
+		text = fmt.Sprintf("checks:\n- {name: process, process: %s}\n- {name: link, interface: %s}\n- {name: file, file: %s, weight: 0}\n",
+			trackedProcess, trackedLink, trackedFile) + text
 	}
 	for i, addresses := range slices.Collect(slices.Chunk(manyAddresses(v.addresses), 4)) {
 		name := "web"
