@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/godbus/dbus/v5"
+	"golang.org/x/sync/singleflight"
 
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
@@ -29,8 +30,8 @@ const (
 // Bus reads the state of units from systemd, which takes a thirtieth of the time of systemctl. Only root can use it. Its zero value
 // connects when it is first used, and again after systemd has executed itself anew.
 type Bus struct {
-	mu      loop.Mutex
-	current *connection
+	connecting singleflight.Group
+	current    *connection // Only a call within connecting uses it.
 }
 
 // connection is one connection to systemd. It implements [dbus.SignalHandler].
@@ -42,7 +43,7 @@ type connection struct {
 // Query returns the [platform.UnitState] of the unit args[0] as JSON. If there is a second argument, it first waits until the
 // result differs from that.
 func (b *Bus) Query(ctx context.Context, args []string) (text string, err error) {
-	c, err := b.connect()
+	c, err := b.connection(ctx)
 	if err != nil {
 		return "", fmt.Errorf("connect to systemd: %w", err)
 	}
@@ -63,9 +64,17 @@ func (b *Bus) Query(ctx context.Context, args []string) (text string, err error)
 	return text, err
 }
 
+// connection returns when ctx ends, although systemd accepts no connection while it reloads.
+func (b *Bus) connection(ctx context.Context) (*connection, error) {
+	select {
+	case result := <-b.connecting.DoChan("", func() (any, error) { return b.connect() }):
+		return result.Val.(*connection), result.Err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
 func (b *Bus) connect() (*connection, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	if b.current != nil && b.current.Connected() {
 		return b.current, nil
 	}
@@ -119,6 +128,7 @@ func (c *connection) state(ctx context.Context, path dbus.ObjectPath) (platform.
 			return c.state(ctx, path)
 		}
 		state.IsRestarting = kind == "restart" || kind == "start"
+		return state, err
 	default:
 		if result, _ := property[string](ctx, c, path, systemdName+".Service", "Result"); result != "" && result != "success" {
 			state.Text += " (" + result + ")"

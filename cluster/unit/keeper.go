@@ -51,16 +51,37 @@ func (dir Permits) keep(ctx context.Context, unit string, ready func(), kill fun
 	return kill()
 }
 
-// kill sends SIGKILL to all processes of a unit. It searches the slices, because asking systemd could take too long.
+// kill sends SIGKILL to all processes of a unit.
 func kill(slice, unit string) error {
+	return inCgroupOf(slice, unit, func(path string) error { return os.WriteFile(filepath.Join(path, "cgroup.kill"), []byte("1"), 0) })
+}
+
+// processesOf returns the PIDs of a unit's processes.
+func processesOf(slice, unit string) (pids []string, err error) {
+	err = inCgroupOf(slice, unit, func(cgroup string) error {
+		return filepath.WalkDir(cgroup, func(path string, entry fs.DirEntry, err error) error {
+			if err == nil && entry.Name() == "cgroup.procs" {
+				var text []byte
+				text, err = os.ReadFile(path)
+				pids = append(pids, strings.Fields(string(text))...)
+			}
+			return ignoreVanished(err)
+		})
+	})
+	return pids, err
+}
+
+// inCgroupOf calls do with the directory of a unit's cgroup, if it has one. It searches the slices, because asking systemd could take
+// too long.
+func inCgroupOf(slice, unit string, do func(path string) error) error {
 	entries, err := os.ReadDir(slice)
 	for _, entry := range entries {
 		path := filepath.Join(slice, entry.Name())
 		switch name := entry.Name(); {
 		case name == unit, name == "_"+unit: // systemd escapes names that the kernel might use, such as cpu.service.
-			err = errors.Join(err, ignoreVanished(os.WriteFile(filepath.Join(path, "cgroup.kill"), []byte("1"), 0)))
+			err = errors.Join(err, ignoreVanished(do(path)))
 		case strings.HasSuffix(name, ".slice"):
-			err = errors.Join(err, ignoreVanished(kill(path, unit)))
+			err = errors.Join(err, ignoreVanished(inCgroupOf(path, unit, do)))
 		}
 	}
 	return err

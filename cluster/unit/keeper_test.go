@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -105,5 +106,22 @@ func TestKillFindsOnlyTheUnit(t *testing.T) {
 		if got, _ := os.ReadFile(filepath.Join(root, group, "cgroup.kill")); string(got) != text {
 			t.Errorf("%s got %q, want %q", group, got, text)
 		}
+	}
+}
+
+// A unit whose keeper has died is not taken for dead, and the next attempt still finds its permit.
+func TestRevokeAllWaitsForTheProcesses(t *testing.T) {
+	dir, cgroups := Permits(t.TempDir()), t.TempDir()
+	procs := filepath.Join(cgroups, "system.slice/web.service/workers/cgroup.procs")
+	p, err := dir.Open("web.service")
+	if err := errors.Join(err, os.MkdirAll(filepath.Dir(procs), 0o700), os.WriteFile(procs, []byte("7\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	if err := dir.revokeAll(cgroups); err == nil || len(dir.Existing()) != 1 {
+		t.Errorf("with a process left, the error is %v and the permits are %q", err, dir.Existing())
+	}
+	if err := errors.Join(os.Remove(procs), dir.revokeAll(cgroups)); err != nil || len(dir.Existing()) != 0 {
+		t.Errorf("without one, the error is %v and the permits are %q", err, dir.Existing())
 	}
 }

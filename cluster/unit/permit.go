@@ -8,11 +8,13 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/vip/clock"
 )
@@ -66,15 +68,42 @@ func (dir Permits) Existing() (units []string) {
 	return units
 }
 
-// RevokeAll revokes every permit, and returns when the units have been killed.
-func (dir Permits) RevokeAll() (err error) {
-	for _, unit := range dir.Existing() {
-		p, openErr := dir.open(unit, 0)
-		if err = errors.Join(err, openErr); openErr == nil {
-			err = errors.Join(err, p.Revoke(), p.Close())
-		}
+// RevokeAll revokes every permit, and returns when the processes of the units are dead. It does not rely on the keepers' word, because
+// whatever has killed the daemon may have killed them too.
+func (dir Permits) RevokeAll() error { return dir.revokeAll(cgroupRoot) }
+
+// deathTimeout is how long RevokeAll waits for a unit. By then, the default lease has run out anyway.
+const deathTimeout = time.Second
+
+func (dir Permits) revokeAll(cgroups string) (err error) {
+	for _, errOfUnit := range loop.Parallel(dir.Existing(), func(unit string) error { return dir.revokeAndWait(cgroups, unit) }) {
+		err = errors.Join(err, errOfUnit)
 	}
 	return err
+}
+
+// revokeAndWait ignores the processes that start after the kill, which are the unit's stop commands.
+func (dir Permits) revokeAndWait(cgroups, unit string) error {
+	p, err := dir.open(unit, 0)
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	doomed, err := processesOf(cgroups, unit)
+	if err != nil {
+		return err
+	}
+	p.Expire()
+	for began := time.Now(); ; time.Sleep(time.Millisecond) {
+		switch alive, err := processesOf(cgroups, unit); {
+		case err != nil:
+			return err
+		case !slices.ContainsFunc(alive, func(pid string) bool { return slices.Contains(doomed, pid) }):
+			return p.Revoke()
+		case time.Since(began) > deathTimeout:
+			return fmt.Errorf("%s is still running", unit)
+		}
+	}
 }
 
 func (p *permit) SetAddresses(ips []netip.Addr) error {
