@@ -112,13 +112,14 @@ func (r *reader) interval(d *directive, to *time.Duration) {
 	}
 }
 
-// delay converts a process delay to fall and rise counts, given that the check runs once a second.
+// delay converts a process delay to fall and rise counts, given that the check runs once a second. Its first run may come
+// at the very start of the delay.
 func (r *reader) delay(d *directive) {
 	var t time.Duration
 	if !r.seconds(d, &t, time.Microsecond, time.Hour) {
 		return
 	}
-	runs := min(int(math.Ceil(t.Seconds())), maxRuns)
+	runs := min(int(math.Ceil(t.Seconds()))+1, maxRuns)
 	if d.words[0] != "fork_delay" {
 		r.check.state.Fall = runs
 	}
