@@ -7,13 +7,18 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// fileChanges omits IN_MODIFY, because a file is empty for a moment while a shell rewrites it. Package fsnotify cannot wait for
-// IN_CLOSE_WRITE instead.
-const fileChanges = unix.IN_CLOSE_WRITE | unix.IN_MOVED_TO | unix.IN_MOVED_FROM | unix.IN_DELETE | unix.IN_DELETE_SELF | unix.IN_ATTRIB
+// A file is empty or missing for a moment while it is rewritten or replaced. So IN_MODIFY is no event, and a removal is one only after
+// replaceTime. Package fsnotify cannot wait for IN_CLOSE_WRITE.
+const (
+	newContent  = unix.IN_CLOSE_WRITE | unix.IN_MOVED_TO
+	fileChanges = newContent | unix.IN_MOVED_FROM | unix.IN_DELETE | unix.IN_DELETE_SELF | unix.IN_ATTRIB
+	replaceTime = 10 * time.Millisecond
+)
 
 // fileWatch is the one inotify instance of all file checks, because a user may have only 128. The zero value is ready to use, and
 // it is safe for concurrent use.
@@ -32,26 +37,36 @@ type watchedName struct {
 
 // add watches the name in its directory, and the file to which it leads now. Either may be missing, so each run calls add again.
 func (w *fileWatch) add(path string, e *events) {
-	entry, target := watchedName{name: filepath.Base(path)}, watchedName{}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.inotify == nil && w.open() != nil {
+	fd, err := w.join(e)
+	if err != nil {
 		return
 	}
-	entry.descriptor, _ = unix.InotifyAddWatch(w.fd, filepath.Dir(path), fileChanges)
-	target.descriptor, _ = unix.InotifyAddWatch(w.fd, path, fileChanges)
+	// These calls hang with the file system, so the other checks must not wait for them.
+	entry, target := watchedName{name: filepath.Base(path)}, watchedName{}
+	entry.descriptor, _ = unix.InotifyAddWatch(fd, filepath.Dir(path), fileChanges)
+	target.descriptor, _ = unix.InotifyAddWatch(fd, path, fileChanges)
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	before := w.watched[e]
 	w.watched[e] = [2]watchedName{entry, target}
 	w.dropUnused(before)
 }
 
-func (w *fileWatch) open() (err error) {
-	if w.fd, err = unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC); err != nil {
-		return err
+// join returns the inotify instance, which stays open until remove is called for e.
+func (w *fileWatch) join(e *events) (fd int, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.inotify == nil {
+		if w.fd, err = unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC); err != nil {
+			return 0, err
+		}
+		w.inotify, w.watched = os.NewFile(uintptr(w.fd), "inotify"), map[*events][2]watchedName{}
+		go w.read(w.inotify)
 	}
-	w.inotify, w.watched = os.NewFile(uintptr(w.fd), "inotify"), map[*events][2]watchedName{}
-	go w.read(w.inotify)
-	return nil
+	if _, hasJoined := w.watched[e]; !hasJoined {
+		w.watched[e] = [2]watchedName{}
+	}
+	return w.fd, nil
 }
 
 func (w *fileWatch) remove(e *events) {
@@ -96,18 +111,22 @@ func (w *fileWatch) read(inotify *os.File) {
 			var event unix.InotifyEvent
 			header, _ := binary.Decode(rest, binary.NativeEndian, &event) // The kernel returns only whole events.
 			end := header + int(event.Len)
-			w.notify(watchedName{int(event.Wd), string(bytes.TrimRight(rest[header:end], "\x00"))})
+			w.notify(watchedName{int(event.Wd), string(bytes.TrimRight(rest[header:end], "\x00"))}, event.Mask)
 			rest = rest[end:]
 		}
 	}
 }
 
-func (w *fileWatch) notify(changed watchedName) {
+func (w *fileWatch) notify(changed watchedName, mask uint32) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for e, names := range w.watched {
-		if slices.Contains(names[:], changed) {
+		switch {
+		case !slices.Contains(names[:], changed):
+		case mask&newContent != 0:
 			e.notify()
+		default:
+			time.AfterFunc(replaceTime, e.notify)
 		}
 	}
 }
