@@ -107,9 +107,9 @@ func (w *WillFile) Leave(datagrams []Datagram) error {
 // Close withdraws the will, and releases the lock.
 func (w *WillFile) Close() error { return errors.Join(w.Leave(nil), w.file.Close()) }
 
-// ExecuteWill calls execute with the will in a file, unless there is none or a daemon is running.
+// ExecuteWill calls execute with the will in a file, unless there is none or a daemon is running. It then deletes the will.
 func ExecuteWill(path string, execute func([]Datagram)) {
-	file, err := os.Open(path)
+	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return
 	}
@@ -121,6 +121,7 @@ func ExecuteWill(path string, execute func([]Datagram)) {
 	var will willText
 	if err == nil && json.NewDecoder(file).Decode(&will) == nil && will.Origin == origin {
 		execute(will.Datagrams)
+		_ = file.Truncate(0) // The next daemon deletes it too.
 	}
 }
 

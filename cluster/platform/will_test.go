@@ -44,6 +44,7 @@ func TestWillFile(t *testing.T) {
 			}
 			var executed []Datagram
 			ExecuteWill(path, func(datagrams []Datagram) { executed = datagrams })
+			ExecuteWill(path, func([]Datagram) { t.Error("the will is executed twice") })
 			if !reflect.DeepEqual(executed, tt.want) {
 				t.Errorf("executed %v, want %v", executed, tt.want)
 			}

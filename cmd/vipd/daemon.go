@@ -232,10 +232,15 @@ func (d *daemon) options(
 // If the socket is inside the data directory, nothing is saved. A restored backup from the same boot could bring back
 // an outdated file, and the voter would then promise an address twice.
 func runtimeStoreOf(file nodefile.File) platform.RuntimeStore {
-	if path, err := filepath.Rel(file.DataDir, file.Socket); err == nil && filepath.IsLocal(path) {
+	if hasSocketInDataDir(file) {
 		return platform.DiscardStore()
 	}
 	return platform.FileStore(file.Socket + ".promises")
+}
+
+func hasSocketInDataDir(file nodefile.File) bool {
+	path, err := filepath.Rel(file.DataDir, file.Socket)
+	return err == nil && filepath.IsLocal(path)
 }
 
 // run runs the node until ctx is done. The helpers outlive ctx, because the node needs them while it hands over its

@@ -20,9 +20,10 @@ func willOf(file nodefile.File) string {
 	return path
 }
 
-// openWill returns where the daemon leaves its will. The caller must have locked the data directory.
+// openWill returns where the daemon leaves its will. The caller must have locked the data directory. There is no will inside
+// that directory, because a script would then have to wait for the disk.
 func openWill(file nodefile.File, log *slog.Logger) (will platform.Will, closeWill func()) {
-	if file.Witness {
+	if file.Witness || hasSocketInDataDir(file) {
 		return platform.NoWill{}, func() {}
 	}
 	_ = os.MkdirAll(filepath.Dir(file.Socket), 0o755) // CreateWill reports the error.

@@ -77,10 +77,12 @@ const LastRefresh = 20 * time.Millisecond
 // refreshTimeouts restarts the kernel's timeouts while no renewal moves the deadline. They are an eighth shorter than the time that
 // is left, so each restart lets the host serve a little longer.
 //
-// When the lease is running out, that applies only to the fence. Scripts and units keep their eighth, in which they are killed.
+// When the lease is running out, that applies only to the fence. Scripts and units keep their eighth, in which they are killed,
+// and so does a host without a fence, which has to remove its addresses.
 func (l *Lease) refreshTimeouts(now uptime.Instant) {
 	left := l.gate.Deadline().Sub(now)
-	isExtended, isRunningOut := left > l.ordinary, left > LastRefresh && left < l.ordinary/2
+	isExtended := left > l.ordinary
+	isRunningOut := left > LastRefresh && left < l.ordinary/2 && l.gate.Fence.Enforced()
 	if (!isExtended && !isRunningOut) || now.Sub(l.refreshedAt) <= left/4 {
 		return
 	}
