@@ -90,9 +90,6 @@ func (r *Reporter) SetStopping(stopping bool) {
 	loop.Wake(r.outdated, r.wake)
 }
 
-// maxRest is how long an overloaded host may postpone a report. It is normally a few milliseconds.
-const maxRest = loop.Tick / 2
-
 // Run publishes reports until ctx ends.
 func (r *Reporter) Run(ctx context.Context) error {
 	var pace loop.Pace
@@ -100,7 +97,8 @@ func (r *Reporter) Run(ctx context.Context) error {
 		if loop.Woken(r.outdated) || r.isOutdatedBy(r.opts.Replica.View()) || r.isRepetitionDue() || r.isRecheckDue() {
 			began := time.Now()
 			r.report()
-			pace.Rest(ctx, began, maxRest)
+			// A report that seems slow may have been interrupted by a stall, after which the peers need the next one promptly.
+			pace.Rest(ctx, began, r.basis.State.Profile.Renew)
 		}
 		if !r.recheckAt.IsZero() {
 			return min(time.Until(r.recheckAt), time.Until(r.repeatAt))
