@@ -54,7 +54,7 @@ const keepalivedCheck = `vrrp_script echo {
 
 // keepalivedTracking uses a script, because track_process does not work in a network namespace.
 const keepalivedTracking = `vrrp_script process {
-  script "/usr/bin/pidof ` + trackedProcess + `"
+  script "/usr/bin/pgrep -x ` + trackedProcess + `"
   user root
   interval 1
 }
