@@ -199,7 +199,7 @@ checks:
   interval: 2s
   # A run that takes longer is aborted and counts as a failure. Default: the interval
   timeout: 1s
-  # How many consecutive failures make the check fail. Default: 1
+  # How many consecutive failures make the check fail. At most one per interval counts. Default: 1
   fall: 2
   # How many consecutive successes make it recover. Default: 1
   rise: 1
@@ -236,7 +236,7 @@ checks:
 # number of processes, and full_command matches the whole command line:
 # {name: nginx, quorum: 1, quorum_max: 9, full_command: true}
 - {name: daemon, process: nginx}
-# Succeeds if a systemd unit is active.
+# Succeeds if a systemd unit is active, or has been restarting for less than 10 s.
 - {name: proxy, unit: nginx.service}
 # Succeeds if the script exits with 0. The long form is {path: ..., args: [a, b]}.
 - {name: custom, script: /etc/vipd/scripts/check}

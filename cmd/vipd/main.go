@@ -135,7 +135,7 @@ Exit codes: 0 clean stop, 1 failure, 2 usage error, 3 too old for its cluster (i
 	set.BoolVar(&f.guard, "guard", false,
 		"block the cluster's virtual IPs on this host until vipd runs, and exit; used at boot")
 	set.BoolVar(&f.cleanUp, "clean-up", false,
-		"remove the virtual IPs of a daemon that has exited when its lease ends, and exit; used by the unit")
+		"release the virtual IPs of a daemon that has exited, and exit; used by the unit")
 	set.BoolVar(&f.restoreBonds, "restore-bonds", false,
 		"create the bonds of the last working configuration, even if the node file is invalid, and exit; used at boot")
 	set.StringVar(&f.keep, "keep", "", "kill `UNIT` when this host's lease for it ends; used by vipd-lease@.service")

@@ -15,6 +15,7 @@
 //     hangs or is killed.
 //   - The [Server] makes the fence guard every virtual IP, and adds granted addresses to the host.
 //   - The [Host] opens the fence when the daemon starts, and hands it to the next process under a [RestartHold].
+//   - The [Will] lets another process release the addresses if the daemon dies.
 //   - [Hooks] runs scripts under the lease, and [Fallback] serves without one where the specification permits that.
 //
 // The caller, package serving, says which addresses the node wants ([Lease.Claim]), learns which ones were granted
@@ -29,7 +30,8 @@
 //	         Gate.SetDeadline arms the fence. Each voter keeps its grant until 1020 ms: the lease, plus 1 % for
 //	         clock drift, plus a margin of 10 ms.
 //	  50 ms  A fails, hangs or is partitioned, so it misses the renewal that is due at 200 ms.
-//	 875 ms  At the latest, A's kernel closes the fence. It is armed early because kernel timers may run slow.
+//	 875 ms  If A's daemon hangs, its kernel has closed the fence. It is armed early because kernel timers may run slow.
+//	         A daemon that is running arms it again for what is left (Lease.refreshTimeouts).
 //	1020 ms  The timers of B and C fire (Manager.tick). Each voter ends A's session, grants X to the first claimant in
 //	         line, which is B, and sends B a response that says so.
 //	1021 ms  B has grants from a quorum. Its client acquires X (Lease.performOnce), and the Gate wakes package serving.
