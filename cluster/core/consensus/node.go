@@ -125,7 +125,6 @@ func (n *Node) Start() error {
 		return fmt.Errorf("start raft: %w", cmp.Or(n.fsm.restoreErr, err))
 	}
 	n.log.raft.Store(r)
-	n.campaignIfAlone()
 	n.goroutines.Go(n.compactLargeLog)
 	n.goroutines.Go(n.publishElections)
 	n.goroutines.Go(n.announceCommits)
@@ -133,11 +132,12 @@ func (n *Node) Start() error {
 	return nil
 }
 
-// campaignIfAlone spares the only node of a cluster the wait for a leader's heartbeat. The library ends that wait when its timeout
-// is shortened.
-func (n *Node) campaignIfAlone() {
+// SetVerified is like [VoteGuard.SetVerified]. It also spares the only node of a cluster the wait for a leader's heartbeat, which the
+// library ends when its timeout is shortened.
+func (n *Node) SetVerified(complete bool) {
+	n.VoteGuard.SetVerified(complete)
 	r := n.raft()
-	if n.transport.campaignDisabled.Load() || len(r.GetConfiguration().Configuration().Servers) != 1 {
+	if r == nil || !complete || !n.MayPromise() || len(r.GetConfiguration().Configuration().Servers) != 1 {
 		return
 	}
 	config := r.ReloadableConfig()

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/api"
+
 	"vipd/e2e/need"
 )
 
@@ -37,4 +39,17 @@ func TestNoDowntimeWhileHostsJoin(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The only node of a cluster waits for no other.
+func TestInitWaitsForNoTimer(t *testing.T) {
+	disksAfter(t, Setup{Hosts: 1}, func(w *World) {
+		first := w.hosts[0]
+		first.Start()
+		began := time.Now()
+		mustCall(first, api.InitRequest{})
+		if took := time.Since(began); took > 100*time.Millisecond {
+			w.Fail("init took %v", took)
+		}
+	})
 }
