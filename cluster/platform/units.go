@@ -31,7 +31,7 @@ type Systemd interface {
 // UnitState is what a health check needs to know about a unit.
 type UnitState struct {
 	IsActive bool
-	// IsRestarting is set while systemd has a job that will make the unit active.
+	// IsRestarting is set while systemd has a job that will make the unit active, unless a crash has caused that.
 	IsRestarting bool
 	Text         string // such as "failed (exit-code)"
 }

@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,6 +25,7 @@ const (
 	systemdName      = "org.freedesktop.systemd1"
 	managerPath      = "/org/freedesktop/systemd1"
 	unitInterface    = systemdName + ".Unit"
+	serviceInterface = systemdName + ".Service"
 	propertiesPrefix = "org.freedesktop.DBus.Properties."
 )
 
@@ -127,14 +129,20 @@ func (c *connection) state(ctx context.Context, path dbus.ObjectPath) (platform.
 		if errors.As(err, new(dbus.Error)) {
 			return c.state(ctx, path)
 		}
-		state.IsRestarting = kind == "restart" || kind == "start"
-		return state, err
+		state.IsRestarting = (kind == "restart" || kind == "start") && !c.hasCrashed(ctx, path, text)
+		return state, cmp.Or(err, ctx.Err())
 	default:
-		if result, _ := property[string](ctx, c, path, systemdName+".Service", "Result"); result != "" && result != "success" {
+		if result, _ := property[string](ctx, c, path, serviceInterface, "Result"); result != "" && result != "success" {
 			state.Text += " (" + result + ")"
 		}
 	}
 	return state, ctx.Err()
+}
+
+// hasCrashed reports whether a service is starting because of Restart=. A start that somebody has asked for resets the counter.
+func (c *connection) hasCrashed(ctx context.Context, path dbus.ObjectPath, activeState string) bool {
+	restarts, _ := property[uint32](ctx, c, path, serviceInterface, "NRestarts") // Other kinds of unit have none.
+	return activeState == "activating" && restarts > 0
 }
 
 func isActive(state string) bool {

@@ -61,6 +61,15 @@ func (s *scenario) restartService() {
 	h := s.hosts[0]
 	h.run("vipctl status --wait; systemctl daemon-reexec; sleep 1.5; vipctl events | grep -c ' → ' >/run/moves")
 	h.run("systemctl restart nginx; sleep 1.5; vipctl status --wait; vipctl events | grep -c ' → ' | cmp - /run/moves")
+
+	// One that follows a crash does, also without the HTTP check, and a requested one is recognized again afterwards.
+	const dropIn = "/run/systemd/system/nginx.service.d"
+	h.run("mkdir -p " + dropIn + " && printf '[Service]\\nRestart=always\\nRestartSec=0\\nExecStartPre=/bin/sleep .5' >" + dropIn + "/a.conf")
+	failures := "journalctl -u vipd | grep -c 'check=nginx state=failing'"
+	h.run("systemctl daemon-reload; n=$(" + failures + "); systemctl kill --signal=KILL nginx\n" +
+		"until [ $(" + failures + ") -gt $n ]; do sleep .1; done; until systemctl is-active nginx; do sleep .1; done; sleep .2\n" +
+		"n=$(" + failures + "); systemctl restart nginx; sleep .2; [ $(" + failures + ") = $n ]")
+	h.run("rm -r " + dropIn + " && systemctl daemon-reload")
 }
 
 // Whether or not the helper process dies too, the voters are told. The lease would run out much later.

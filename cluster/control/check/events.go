@@ -83,7 +83,10 @@ func (m *Monitor) follow(ctx context.Context, c state.Check, e *events) {
 	default:
 		return
 	}
-	for err := watch(); loop.Sleep(ctx, loop.UntilTick()); err = watch() {
-		m.opts.Log.Debug("cannot receive the events of a check; trying again", "check", c.Name, "error", err)
+	for ctx.Err() == nil {
+		retryAt := time.Now().Add(loop.Tick)
+		if err := watch(); loop.Sleep(ctx, time.Until(retryAt)) {
+			m.opts.Log.Debug("cannot receive the events of a check; trying again", "check", c.Name, "error", err)
+		}
 	}
 }
