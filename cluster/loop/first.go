@@ -34,7 +34,9 @@ func FirstConn[T any](
 		var next <-chan time.Time
 		if started < len(targets) {
 			go attempt(targets[started])
-			started++
+			if started++; headStart == 0 {
+				continue
+			}
 			next = time.After(headStart)
 		}
 		select {
