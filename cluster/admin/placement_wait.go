@@ -26,7 +26,7 @@ func (h handler) awaitPlaced(ctx context.Context, result *api.ApplyResult) error
 		return true
 	}
 	h.awaitMembers(ctx, allHaveActed)
-	var pace loop.Pace
+	pace := loop.Pace{Limit: loop.Tick}
 	err := h.Waiter.WaitFor(ctx, func(s *state.State) (done bool) {
 		began := time.Now()
 		if result.Unheld, done = h.unheldGroups(s, s.Catalog().Names); !done {

@@ -92,7 +92,7 @@ func (r *Reporter) SetStopping(stopping bool) {
 
 // Run publishes reports until ctx ends.
 func (r *Reporter) Run(ctx context.Context) error {
-	var pace loop.Pace
+	pace := loop.Pace{Limit: loop.Tick}
 	loop.Run(ctx, r.wake, func() time.Duration {
 		if loop.Woken(r.outdated) || r.isOutdatedBy(r.opts.Replica.View()) || r.isRepetitionDue() || r.isRecheckDue() {
 			began := time.Now()

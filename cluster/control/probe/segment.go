@@ -28,6 +28,8 @@ const (
 	lateAfter = helloInterval + doubtInterval/2
 	// helloTimeout is how long a peer's hellos may be absent before they count as missing. Two in a row may be lost.
 	helloTimeout = 7 * helloInterval / 2
+	// overloadMemory is how long a node counts as overloaded after it has woken too late to send a hello in time.
+	overloadMemory = 10 * helloInterval
 )
 
 // SegmentKernel is the part of [platform.Kernel] that a Segment probe uses.
@@ -78,6 +80,7 @@ type Segment struct {
 	ports        map[string]*port // by interface
 	frames       frameLinks
 	framesFailed bool
+	oversleptAt  time.Time
 
 	mu     sync.Mutex
 	status SegmentStatus
@@ -136,8 +139,11 @@ func (s *Segment) Untested(cluster health.Cluster) (interfaces []string) {
 func (s *Segment) Run(ctx context.Context) error {
 	last := time.Now()
 	beat := loop.NextBeat(last.Add(helloInterval/2), helloInterval)
-	for s.awaitStep(ctx, last, beat) {
+	for idleSince := last; s.awaitStep(ctx, last, beat); idleSince = time.Now() {
 		now := time.Now()
+		if min(now.Sub(beat), now.Sub(idleSince)) > lateAfter-helloInterval {
+			s.oversleptAt = now
+		}
 		if now.Sub(last) > helloTimeout {
 			for _, p := range s.ports {
 				clear(p.lastHello) // this process was stalled, which is not the fault of its peers
@@ -156,8 +162,15 @@ func (s *Segment) Run(ctx context.Context) error {
 	return nil
 }
 
+// isOverloaded reports whether this node should leave late hellos alone. They merely give the test of a port a head start. Hosts
+// that share a hypervisor are all late together, and the tests and reports that follow would keep them so.
+func (s *Segment) isOverloaded() bool { return time.Since(s.oversleptAt) < overloadMemory }
+
 // awaitStep waits for the next beat, or for less if this node or a peer has doubts. It returns false if ctx ends first.
 func (s *Segment) awaitStep(ctx context.Context, last, beat time.Time) bool {
+	if s.isOverloaded() {
+		return loop.Sleep(ctx, time.Until(beat))
+	}
 	inDoubt := slices.ContainsFunc(slices.Collect(maps.Values(s.ports)), func(p *port) bool { return p.isInDoubt(last) })
 	if !inDoubt {
 		timer := time.NewTimer(time.Until(beat))
@@ -307,6 +320,9 @@ func (s *Segment) receiveHellos(now time.Time, cluster health.Cluster, p *port, 
 	}
 	s.noteNewSenders(cluster, p, senders)
 	p.updatePeers(now, expectedPeers(cluster, p.iface))
+	if s.isOverloaded() {
+		p.late = nil
+	}
 	p.sinceBeat = append(p.sinceBeat, senders...)
 	if isBeat {
 		p.recordArrivals()
@@ -350,6 +366,9 @@ func segmentsOf(cluster health.Cluster, p *port) (certain, feared health.Segment
 func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port) (tied bool) {
 	self := s.opts.Node
 	certain, feared := segmentsOf(cluster, p)
+	if s.isOverloaded() {
+		feared = certain
+	}
 	// The last peer may disappear while the port is isolated, or a new one may not be overdue yet. Neither repairs the port.
 	stillIsolated := p.isolated && (len(p.peers) == 0 || (len(p.missing) == 0 && !p.hearsSomePeer()))
 	switch {

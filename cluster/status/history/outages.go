@@ -56,12 +56,12 @@ func NewOutages(opts OutagesOptions) *Outages {
 
 // Run takes snapshots until ctx ends.
 func (o *Outages) Run(ctx context.Context) error {
-	var pace loop.Pace
+	pace := loop.Pace{Limit: 3 * loop.Tick}
 	loop.Run(ctx, o.wake, func() time.Duration {
 		began := time.Now()
 		loss, lapse := o.opts.LastLoss(), o.opts.LastLapse()
 		o.sample(o.opts.Snapshot(), loss, lapse, o.opts.Clock.Now())
-		pace.Rest(ctx, began, maxMeasureDelay)
+		pace.Rest(ctx, began, batchDelay/2)
 		return loop.UntilTick()
 	})
 	return nil
