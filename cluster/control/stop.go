@@ -19,22 +19,23 @@ func (c *Control) SetStopping(stopping bool) {
 // HandOver is SetStopping for a node whose groups should stay up. During a pause no successor claims a group by itself, so the
 // node first has the leader move them.
 func (c *Control) HandOver(ctx context.Context) {
-	if c.awaitsLeader() {
+	if c.awaitsSuccessor() {
 		c.reporter.SetStopping(true)
 		ctx, cancel := context.WithTimeout(ctx, pausedHandoverTimeout)
 		defer cancel()
-		isDone := func() (bool, error) { return !c.awaitsLeader(), nil }
+		isDone := func() (bool, error) { return !c.awaitsSuccessor(), nil }
 		// After a timeout, the leader assigns the groups once it has learned of the stop.
 		_ = loop.Await(ctx, isDone, c.core.Raft.Commits(), c.core.Lease.Changes(), c.Addresses.ActiveChanged())
 	}
 	c.SetStopping(true)
 }
 
-// awaitsLeader reports whether only a pause keeps another node from taking over a group that this one serves.
-func (c *Control) awaitsLeader() bool {
+// awaitsSuccessor reports whether, during a pause, another node has yet to claim a group that this one serves. The voters would take
+// an address that is released before then for vacant, and its next holder would first probe it for a conflict.
+func (c *Control) awaitsSuccessor() bool {
 	view := c.core.Raft.View()
 	for group := range c.Addresses.Active().Groups {
-		if a := view.Assignments[group]; a != nil && len(a.Next) > 0 {
+		if a := view.Assignments[group]; a != nil && (len(a.Next) > 0 || (a.Holder != "" && a.Holder != c.core.Self.Node)) {
 			return view.Paused != nil && c.core.Lease.HasLease()
 		}
 	}
