@@ -18,7 +18,10 @@ import (
 func drillAt(h *Host) (api.DrillResult, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	h.world.disturb(h.world.Holder("g1"))
+	// The holder stops renewing only once the order has reached it, and then uses its whole lease.
+	holder := h.world.Holder("g1")
+	h.world.disturb(holder)
+	defer time.AfterFunc(state.LAN.Renew, func() { h.world.disturb(holder) }).Stop()
 	return api.Call(ctx, h.Node(), api.DrillRequest{Group: "g1"})
 }
 
