@@ -87,12 +87,17 @@ func TestHistory(t *testing.T) {
 	if served.Duration < downtime-plannedLimit || served.Duration > downtime+failoverLimit {
 		t.Errorf("the event reports a downtime of %v, but the client saw %v", served.Duration, downtime)
 	}
-	events := s.history(survivors[0])
 	t.Logf("reported downtime: %v", served.Duration)
-	lost := findEvent(events, state.EventLost, "", n)
+	// A dead daemon hands over at once, but counts as failed only when its lease has ended.
+	var events []state.Event
+	s.Await("the history has the failure", func(context.Context) error {
+		if events = s.history(survivors[0]); findEvent(events, state.EventLost, "", n) < 0 {
+			return fmt.Errorf("it has %+v", events)
+		}
+		return nil
+	})
 	assigned := findEvent(events, state.EventHolder, "web", next)
-	// The two events may be in either order, because a takeover can precede the detection of the failure.
-	if lost < 0 || assigned < 0 || events[assigned].ServedAt.IsZero() || events[assigned].From != n.Name {
+	if assigned < 0 || events[assigned].ServedAt.IsZero() || events[assigned].From != n.Name {
 		t.Errorf("the history lacks the failover: %+v", events)
 	}
 	i := findEvent(events, state.EventDrained, "", survivors[0])
