@@ -3,6 +3,7 @@ package fence
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/google/nftables"
@@ -103,6 +104,11 @@ func family(proto byte) []expr.Any {
 // transportProtocol compares a packet's IPPROTO_* protocol.
 func transportProtocol(op expr.CmpOp, protocol byte) []expr.Any {
 	return slices.Concat(loadMeta(expr.MetaKeyL4PROTO), compare(op, []byte{protocol}))
+}
+
+// hasSocket matches the packets of a socket that a program in this network namespace has open. No user has the highest ID.
+func hasSocket() []expr.Any {
+	return slices.Concat(loadMeta(expr.MetaKeySKUID), compare(expr.CmpOpNeq, nativeUint32(math.MaxUint32)))
 }
 
 // count increments a named counter.

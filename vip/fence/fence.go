@@ -16,7 +16,7 @@
 // fence does not see, and explains how the timers are renewed without disturbing the host's firewall.
 //
 // Administrators save `nft list ruleset` and load the file at boot, completely or not at all. So the tables contain
-// only what nft 1.0.6 and later can read back. That excludes raw payload matches, such as the target of a neighbour
+// only what nft 1.0.6 and later can read back. That excludes lookups of raw payload, such as the target of a neighbour
 // advertisement, and the flags that would protect a table from `flush ruleset` (owner, persist).
 package fence
 
@@ -80,7 +80,6 @@ type Options struct {
 // Block or Verify.
 type Fence struct {
 	tables []*table
-	shape  shape // constant once the Fence is constructed
 	reader reader
 
 	// The locks are taken in this order.
@@ -92,6 +91,7 @@ type Fence struct {
 
 	addressesMu sync.Mutex // never held during a system call
 	addresses   addresses  // what the kernel's sets contain
+	shape       shape      // and what the rest of the tables looks like
 	// exposed has the addresses that Restore has left out of the kernel's sets, and that must be guarded again. writeMu
 	// guards it.
 	exposed map[netip.Addr]bool
@@ -145,15 +145,11 @@ func Create(opts Options) (*Fence, error) {
 	return nil, err
 }
 
-func (f *Fence) create() (err error) {
+func (f *Fence) create() error {
 	if err := f.reader.read(f.guardLeftovers); err != nil {
 		return err
 	}
-	if err := f.Restore(nil); err != nil {
-		return err
-	}
-	f.shape, err = readShape(&f.reader, f.tables)
-	return err
+	return f.Restore(nil)
 }
 
 // guardLeftovers adds the addresses that a predecessor's tables guard. It reads both tables, in case one is missing.
@@ -174,50 +170,6 @@ func (f *Fence) guardLeftovers(c *nftables.Conn) error {
 			}
 			maps.Copy(f.addresses[guarded], setOf(leftovers))
 		}
-	}
-	return nil
-}
-
-// Adopt takes over the tables of a predecessor that has exited. Held addresses keep passing without interruption, until
-// the deadline that the predecessor wrote.
-//
-// ErrShut means that the lease has expired. ErrGone means that the tables are missing or were created by another
-// version. After these and any other error, use [Create].
-func Adopt(opts Options) (*Fence, error) {
-	f := newFence(opts)
-	if err := f.adopt(); err != nil {
-		f.Detach()
-		return nil, fmt.Errorf("adopt the fence: %w", err)
-	}
-	return f, nil
-}
-
-func (f *Fence) adopt() (err error) {
-	f.shape, err = sampleShape(&f.reader, &f.writer)
-	if err != nil {
-		return err
-	}
-	if err := f.verifyShape(); err != nil {
-		return err
-	}
-	if err := f.reader.read(f.loadAddresses); err != nil {
-		return err
-	}
-	if err := f.verifyAddresses(); err != nil { // the arp table must agree with the inet table
-		return err
-	}
-	return f.lease.adopt()
-}
-
-// loadAddresses replaces f.addresses by the content of the inet table.
-func (f *Fence) loadAddresses(c *nftables.Conn) error {
-	f.addresses = addresses{setOf(), setOf(), setOf()}
-	for _, s := range f.tables[inetTable].addresses {
-		list, err := s.read(c)
-		if err != nil {
-			return err
-		}
-		maps.Copy(f.addresses[s.kind], setOf(list))
 	}
 	return nil
 }
@@ -294,23 +246,61 @@ func (f *Fence) Block(addrs []netip.Addr) error {
 // change commits edits for the addresses. The caller holds writeMu.
 func (f *Fence) change(addrs []netip.Addr, edits ...edit) error {
 	for batch := range slices.Chunk(sorted(setOf(addrs)), maxBatch) {
-		err := f.writer.commit(func(tx *transaction) {
-			for _, e := range edits {
-				e.queue(tx, f.tables, batch)
-			}
-		})
-		if err != nil {
+		if err := f.changeBatch(batch, edits); err != nil {
 			return fmt.Errorf("change %d addresses from %s in the fence: %w", len(batch), batch[0], f.diagnose(err))
 		}
-		f.addressesMu.Lock()
-		for _, e := range edits {
-			e.record(f.addresses, batch)
-		}
-		f.addressesMu.Unlock()
-		for _, ip := range batch {
-			delete(f.exposed, ip)
-		}
 	}
+	return nil
+}
+
+// changeBatch commits one transaction. It includes the hooks if the patterns change, so that those always cover the guarded set.
+func (f *Fence) changeBatch(batch []netip.Addr, edits []edit) error {
+	content := f.snapshot()
+	before := patternsOf(content)
+	for _, e := range edits {
+		e.record(content, batch)
+	}
+	after := patternsOf(content)
+	err := f.writer.commit(func(tx *transaction) {
+		for _, e := range edits {
+			e.queue(tx, f.tables, batch)
+		}
+		if after != before {
+			replaceHookRules(tx, f.tables, after)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, ip := range batch {
+		delete(f.exposed, ip)
+	}
+	f.setAddresses(content)
+	if after != before {
+		return f.learnShape(after)
+	}
+	return nil
+}
+
+func (f *Fence) setAddresses(content addresses) {
+	f.addressesMu.Lock()
+	defer f.addressesMu.Unlock()
+	f.addresses = content
+}
+
+// learnShape reads back the hooks that were just written. The rest of the shape is learned only once, so that a change by another
+// program cannot become part of it later.
+func (f *Fence) learnShape(p patterns) error {
+	s, err := readOwnShape(&f.reader, f.tables, p)
+	if err != nil {
+		return err
+	}
+	f.addressesMu.Lock()
+	defer f.addressesMu.Unlock()
+	if f.shape.fixed != nil {
+		s.fixed = f.shape.fixed
+	}
+	f.shape = s
 	return nil
 }
 
@@ -384,6 +374,8 @@ func (f *Fence) verifyShape() error {
 	if err != nil {
 		return err
 	}
+	f.addressesMu.Lock()
+	defer f.addressesMu.Unlock()
 	return actual.check(f.shape)
 }
 
@@ -429,13 +421,15 @@ func (f *Fence) Restore(serving []netip.Addr) error {
 
 	content := f.unheld()
 	removeFrom(guarded).record(content, serving)
-	if err := createTables(&f.writer, f.tables, content); err != nil {
+	p := patternsOf(content)
+	if err := createTables(&f.writer, f.tables, content, p); err != nil {
 		return fmt.Errorf("create the fence: %w", err)
 	}
 	f.exposed = setOf(serving)
-	f.addressesMu.Lock()
-	defer f.addressesMu.Unlock()
-	f.addresses = content
+	f.setAddresses(content)
+	if err := f.learnShape(p); err != nil {
+		return fmt.Errorf("read the new fence: %w", err)
+	}
 	return nil
 }
 

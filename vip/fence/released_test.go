@@ -3,6 +3,7 @@ package fence
 import (
 	"errors"
 	"net/netip"
+	"os"
 	"testing"
 
 	"github.com/google/nftables"
@@ -31,7 +32,7 @@ func TestTablesOfFormerReleases(t *testing.T) {
 		check(t, err)
 		f := newFence(Options{Guard: []netip.Addr{vipV4}, Shared: vips2})
 		for _, table := range f.tables {
-			check(t, table.create(c, f.addresses))
+			check(t, table.create(c, f.addresses, patternsOf(f.addresses)))
 		}
 		check(t, c.Flush())
 		for _, table := range f.tables {
@@ -39,7 +40,8 @@ func TestTablesOfFormerReleases(t *testing.T) {
 		}
 		return frozen.JSON(t, tx.messages)
 	}
-	frozen.Samples(t, "tables.json", frozen.Unmarked, write, func(t *testing.T, sample []byte) {
+	layout := frozen.Marker{Name: "layout in this test", Value: 2}
+	frozen.Samples(t, "tables.json", layout, write, func(t *testing.T, sample []byte) {
 		nstest.Enter(t)
 		var w writer
 		defer w.close()
@@ -47,6 +49,37 @@ func TestTablesOfFormerReleases(t *testing.T) {
 		// Adopt looks at the timers last, and those of the sample are not running.
 		if _, err := Adopt(Options{}); !errors.Is(err, ErrShut) {
 			t.Errorf("got %v, want ErrShut. Keep the shape of the tables, or let Adopt convert the former one", err)
+		}
+	})
+}
+
+// The tables of a former release are converted while they are in use.
+func TestEveryPathDuringAnUpgrade(t *testing.T) {
+	sample, err := os.ReadFile("testdata/released/tables-1.json")
+	check(t, err)
+	eachPath(t, servingPaths, func(t *testing.T, r *route) {
+		var w writer
+		defer w.close()
+		check(t, w.commit(func(tx *transaction) { tx.messages = frozen.Parse[[]netlink.Message](t, sample) }))
+		former := newFence(Options{})
+		check(t, former.reader.read(former.loadAddresses))
+		check(t, former.Open(after(waitTimeout)))
+		check(t, w.commit(func(tx *transaction) {
+			addTo(guarded).queue(tx, former.tables, vips)
+			addTo(held).queue(tx, former.tables, vips)
+		}))
+		former.Detach()
+		established := r.connect()
+
+		f, err := r.adopt(t)
+		check(t, err)
+		check(t, f.Extend(after(waitTimeout)))
+		if !established.request() || !established.reply() || droppedBy(t) != 0 {
+			t.Error("the upgrade has interrupted the holder")
+		}
+		check(t, f.Shut())
+		if established.request() || established.reply() {
+			t.Error("the host serves without a lease")
 		}
 	})
 }

@@ -109,6 +109,7 @@ func (r *Routing) createTable(c *nftables.Conn) error {
 	if err := r.timers.create(c); err != nil {
 		return err
 	}
+	r.timers.ownHook().create(c, table)
 	out := addBaseChain(c, table, "out", *nftables.ChainHookOutput, 0)
 	for _, p := range routingPackets {
 		addRule(c, out, p.name+" after the lease has expired",

@@ -38,8 +38,7 @@ type table struct {
 	nft       *nftables.Table
 	timers    *timerSet
 	addresses []addressSet
-	filters   []*filter
-	hooks     []hook
+	filters   []filter
 	// unattended makes the filters pass the addresses that the host has, instead of those that it has a lease for.
 	unattended bool
 }
@@ -50,13 +49,13 @@ func newTables(name string) []*table {
 	arp := &table{nft: &nftables.Table{Name: name, Family: nftables.TableFamilyARP}}
 	arp.timers = newARPTimerSet(arp.nft, timersComment)
 	arp.defineSets("", nftables.TypeIPAddr, guarded, held) // ARP is guarded for shared addresses too
-	arp.filters, arp.hooks = arpFilters()
+	arp.filters = []filter{arpSender}
 
 	inet := &table{nft: &nftables.Table{Name: name, Family: nftables.TableFamilyINet}}
 	inet.timers = newInetTimerSet(inet.nft, fenceProtocol, timersComment)
 	inet.defineSets("4", nftables.TypeIPAddr, guarded, held, shared)
 	inet.defineSets("6", nftables.TypeIP6Addr, guarded, held, shared)
-	inet.filters, inet.hooks = inetFilters()
+	inet.filters = slices.Concat(destinations, sources)
 
 	return []*table{arpTable: arp, inetTable: inet}
 }
@@ -73,7 +72,7 @@ func (t *table) defineSets(suffix string, keyType nftables.SetDatatype, kinds ..
 }
 
 // create queues the table with these addresses, in place of an existing one.
-func (t *table) create(c *nftables.Conn, content addresses) error {
+func (t *table) create(c *nftables.Conn, content addresses, p patterns) error {
 	queueRemoval(c, t.nft)
 	c.AddTable(t.nft)
 	if !t.unattended {
@@ -87,12 +86,29 @@ func (t *table) create(c *nftables.Conn, content addresses) error {
 		}
 	}
 	for _, f := range t.filters {
-		f.create(c, t)
+		addCounter(c, t.nft, f.name)
 	}
-	for _, h := range t.hooks {
-		h.create(c, t)
-	}
+	t.createChains(c, p)
 	return nil
+}
+
+// createChains queues all chains except the one that executes renewal packets.
+func (t *table) createChains(c *nftables.Conn, p patterns) {
+	for _, ch := range t.chains() {
+		ch.create(c, t.nft)
+	}
+	for _, h := range t.hooks(p) {
+		h.create(c, t.nft)
+	}
+}
+
+// replaceHookRules queues the rules that depend on the patterns.
+func replaceHookRules(tx *transaction, tables []*table, p patterns) {
+	for _, t := range tables {
+		for _, h := range t.hooks(p) {
+			h.replaceRules(tx, t.nft)
+		}
+	}
 }
 
 // find returns the kernel's table of this name and its sets. It returns nil if there is no such table.
@@ -113,10 +129,10 @@ func (t *table) find(c *nftables.Conn) (*nftables.Table, []*nftables.Set, error)
 
 // createTables replaces the tables in one transaction, so that no packet passes in between. A second transaction makes
 // their timers renewable. It returns ErrGone if another program removes the tables between the two.
-func createTables(w *writer, tables []*table, content addresses) error {
+func createTables(w *writer, tables []*table, content addresses, p patterns) error {
 	err := withConn(func(c *nftables.Conn) error {
 		for _, t := range tables {
-			if err := t.create(c, content); err != nil {
+			if err := t.create(c, content, p); err != nil {
 				return err
 			}
 		}
@@ -143,7 +159,7 @@ func leaveUnattended(content addresses) error {
 	tables[inetTable].unattended = true
 	return withConn(func(c *nftables.Conn) error {
 		queueRemoval(c, tables[arpTable].nft)
-		if err := tables[inetTable].create(c, content); err != nil {
+		if err := tables[inetTable].create(c, content, patternsOf(content)); err != nil {
 			return err
 		}
 		return c.Flush()

@@ -26,7 +26,9 @@ const (
 	renewalChain = "lease_renew"
 	// renewalCounter is the name of the counter of executed renewal packets.
 	renewalCounter = "lease_renewals"
-	// renewalPriority makes the renewal hook run before the usual firewall chains, which might drop the packet.
+	// renewalHook is the name of the base chain that receives renewal packets, unless another does that too. Its priority makes it
+	// run before the usual firewall chains, which might drop them.
+	renewalHook     = "lease_input"
 	renewalPriority = -500
 	// loopbackIndex is the interface index of lo in every network namespace.
 	loopbackIndex = 1
@@ -82,17 +84,18 @@ func newInetTimerSet(table *nftables.Table, protocol byte, comment string) *time
 		versionAndLength = 0x4500
 		headerSize       = 20
 		identification   = 4
+		protocolOffset   = 9
 	)
 	s := newTimerSet(table, comment)
 	s.hook = *nftables.ChainHookPrerouting
 	s.etherType = unix.ETH_P_IP
-	s.match = transportProtocol(expr.CmpOpEq, protocol)
+	s.match = slices.Concat(loadNetwork(protocolOffset, 1), equals([]byte{protocol})) // Every packet is tested, and this is cheapest.
 	s.payload = func(step uint16) []byte {
 		packet := make([]byte, headerSize)
 		binary.BigEndian.PutUint16(packet[0:], versionAndLength)
 		binary.BigEndian.PutUint16(packet[2:], headerSize)
 		binary.BigEndian.PutUint16(packet[identification:], step)
-		packet[9] = protocol
+		packet[protocolOffset] = protocol
 		checksum := ^(versionAndLength + headerSize + step + uint16(protocol)) // RFC 791; all other fields are zero
 		binary.BigEndian.PutUint16(packet[10:], checksum)
 		return packet
@@ -118,7 +121,8 @@ func newTimerSet(table *nftables.Table, comment string) *timerSet {
 	}
 }
 
-// create queues the sets and chains. Both timers are stopped and there is no session. Call addCommands afterwards.
+// create queues the sets and the chain that renewalRule calls. Both timers are stopped and there is no session. Call addCommands
+// afterwards.
 func (s *timerSet) create(c *nftables.Conn) error {
 	for _, set := range []*nftables.Set{s.timers, s.session} {
 		if err := c.AddSet(set, nil); err != nil {
@@ -126,13 +130,19 @@ func (s *timerSet) create(c *nftables.Conn) error {
 		}
 	}
 	addCounter(c, s.table, renewalCounter)
-
-	renew := c.AddChain(&nftables.Chain{Table: s.table, Name: renewalChain})
-	input := addBaseChain(c, s.table, "lease_input", s.hook, renewalPriority)
-	addRule(c, input, "renewal packet from vipd",
-		loadMeta(expr.MetaKeyIIF), equals(nativeUint32(loopbackIndex)), s.match,
-		loadMeta(expr.MetaKeyMARK), inSet(s.session.Name), verdict(expr.VerdictGoto, renew.Name))
+	c.AddChain(&nftables.Chain{Table: s.table, Name: renewalChain})
 	return nil
+}
+
+// renewalRule returns the rule of a base chain that selects the renewal packets.
+func (s *timerSet) renewalRule() rule {
+	return newRule("renewal packet from vipd", s.match, loadMeta(expr.MetaKeyIIF), equals(nativeUint32(loopbackIndex)),
+		loadMeta(expr.MetaKeyMARK), inSet(s.session.Name), verdict(expr.VerdictGoto, renewalChain))
+}
+
+// ownHook returns a base chain that only receives the renewal packets.
+func (s *timerSet) ownHook() hook {
+	return hook{chain{renewalHook, []rule{s.renewalRule()}}, s.hook, renewalPriority}
 }
 
 // addCommands queues the rules that execute renewal packets. They bypass the nftables library, which has the kernel
@@ -143,11 +153,11 @@ func (s *timerSet) addCommands(tx *transaction) {
 		action.SrcRegKey = reg
 		action.SetName = s.timers.Name
 		tx.addRule(s.table, renewalChain,
-			s.hasStep(step), loadMark(timerMask, 0), []expr.Any{action}, count(renewalCounter), drop)
+			newRule("", s.hasStep(step), loadMark(timerMask, 0), []expr.Any{action}, count(renewalCounter), drop))
 	}
 	command(0, &expr.Dynset{Operation: dynsetDelete})
 	// An update would create a missing element, but a packet must never restart an expired timer.
-	tx.addRule(s.table, renewalChain, loadMark(timerMask, 0), notInSet(s.timers.Name), drop)
+	tx.addRule(s.table, renewalChain, newRule("", loadMark(timerMask, 0), notInSet(s.timers.Name), drop))
 	for i, timeout := range timeoutSteps {
 		command(uint16(i+1), &expr.Dynset{Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout})
 	}

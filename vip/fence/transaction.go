@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"github.com/google/nftables/userdata"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -109,17 +110,28 @@ func (t *transaction) changeSet(kind netlink.HeaderType, flags netlink.HeaderFla
 	t.appendMessage(kind, flags, set.Table, ae)
 }
 
-// addRule queues a rule that consists of the concatenated parts, at the end of a chain.
-func (t *transaction) addRule(table *nftables.Table, chain string, parts ...[]expr.Any) {
+// flushChain queues the removal of all rules of a chain.
+func (t *transaction) flushChain(table *nftables.Table, chain string) {
+	ae := netlink.NewAttributeEncoder()
+	ae.String(unix.NFTA_RULE_TABLE, table.Name)
+	ae.String(unix.NFTA_RULE_CHAIN, chain)
+	t.appendMessage(unix.NFT_MSG_DELRULE, 0, table, ae)
+}
+
+// addRule queues a rule at the end of a chain.
+func (t *transaction) addRule(table *nftables.Table, chain string, r rule) {
 	ae := netlink.NewAttributeEncoder()
 	ae.String(unix.NFTA_RULE_TABLE, table.Name)
 	ae.String(unix.NFTA_RULE_CHAIN, chain)
 	ae.Nested(unix.NFTA_RULE_EXPRESSIONS, func(list *netlink.AttributeEncoder) error {
-		for _, e := range slices.Concat(parts...) {
+		for _, e := range slices.Concat(r.parts...) {
 			list.Do(netlink.Nested|unix.NFTA_LIST_ELEM, func() ([]byte, error) { return expr.Marshal(byte(table.Family), e) })
 		}
 		return nil
 	})
+	if r.comment != "" {
+		ae.Bytes(unix.NFTA_RULE_USERDATA, userdata.AppendString(nil, userdata.TypeComment, r.comment))
+	}
 	t.appendMessage(unix.NFT_MSG_NEWRULE, netlink.Create|netlink.Append, table, ae)
 }
 
