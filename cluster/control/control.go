@@ -56,6 +56,7 @@ type Kernel interface {
 	PathTo(netip.Addr) ([]netip.Addr, error)
 	SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error)
 	Tickle(ctx context.Context, interfaceName string, list connections.List) error
+	ForgetStreams(context.Context, map[netip.Addr]connections.Stale) (int, error)
 	LimitRouting(after time.Duration) error
 }
 
@@ -255,8 +256,8 @@ func (c *Control) Run(ctx context.Context) error {
 		c.Addresses.Run, c.Addresses.WatchHost, c.Addresses.TestAsStandby, c.Addresses.RecordUnreleased,
 		c.takeovers.Run, c.Conflicts.Run, c.Routers.Run, c.Fallback.Run,
 		c.routes.Run, c.attacher.Run, c.scriptFiles.Run, c.routed.Run,
-		// The clients' TCP connections.
-		c.Connections.Run, c.Tickler.Run,
+		// The clients' connections.
+		c.Connections.Run, c.Tickler.Run, c.Addresses.RedirectStreams,
 		c.Drills.Run,
 	)
 }

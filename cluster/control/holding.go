@@ -73,6 +73,7 @@ func (c *Control) addHolder() {
 		MaxDowntime:     c.core.Renewals.MaxDowntime,
 		LastLoss:        o.LastLoss,
 		LinkHealth:      o.Links.Health,
+		ForgetStreams:   o.Kernel.ForgetStreams,
 		RunChecks:       c.Checks.Once,
 		RunCheckOn:      checkPeers{c}.Retest,
 		RecordTakeovers: func(takeovers []serving.Takeover) { c.observer.Takeovers(takeovers) },

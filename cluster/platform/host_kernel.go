@@ -122,6 +122,10 @@ func (hostKernel) AbortConnections(ctx context.Context, addresses []netip.Addr, 
 	return connections.Abort(ctx, addresses, isGone)
 }
 
+func (hostKernel) ForgetStreams(ctx context.Context, stale map[netip.Addr]connections.Stale) (int, error) {
+	return connections.ForgetStreams(ctx, stale)
+}
+
 func (hostKernel) Tickle(ctx context.Context, interfaceName string, list connections.List) error {
 	return connections.Tickle(ctx, interfaceName, list)
 }

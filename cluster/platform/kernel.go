@@ -61,6 +61,8 @@ type Kernel interface {
 	FindConnections(ctx context.Context, addresses []netip.Addr, limit int) (map[netip.Addr]connections.List, error)
 	// AbortConnections closes the TCP connections of addresses that have left the host, like [connections.Abort].
 	AbortConnections(ctx context.Context, addresses []netip.Addr, isGone func(netip.Addr) bool) (int, error)
+	// ForgetStreams deletes conntrack entries of UDP streams, like [connections.ForgetStreams].
+	ForgetStreams(context.Context, map[netip.Addr]connections.Stale) (int, error)
 	// Tickle makes the peers of another host's connections reset them, like [connections.Tickle].
 	Tickle(ctx context.Context, interfaceName string, list connections.List) error
 	// Connect opens a TCP connection to host:port for a health check.

@@ -37,6 +37,10 @@ func (unprivileged) FindConnections(context.Context, []netip.Addr, int) (map[net
 	return nil, nil
 }
 
+func (unprivileged) ForgetStreams(context.Context, map[netip.Addr]connections.Stale) (int, error) {
+	return 0, nil
+}
+
 type noAddresses struct{}
 
 func (noAddresses) Set([]vip.Address) (vip.Outcome, error)              { return vip.Outcome{}, nil }

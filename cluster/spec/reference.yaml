@@ -33,8 +33,9 @@ groups:
   # or only ARP and neighbour discovery (arp). LVS with direct routing and kube-proxy
   # require arp. Default: all
   guard: all
-  # Whether to leave TCP connections alone when the holder changes. By default vipd resets those
-  # that terminated on the old holder, so that waiting clients reconnect at once. Default: false
+  # Whether to leave connections alone when the holder changes. By default vipd resets the TCP
+  # connections that cannot continue, so that waiting clients reconnect at once, and deletes the
+  # stale conntrack entries of UDP streams to the addresses. Default: false
   keep_connections: false
 
   # --- Placement ---

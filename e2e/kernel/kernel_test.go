@@ -48,6 +48,17 @@ func TestLongWholeFence(t *testing.T) {
 	})
 }
 
+// The netlink interface of conntrack differs between kernels.
+func TestLongConnections(t *testing.T) {
+	vm.Run(t, vm.Options{
+		Package:  "vipd/vip/connections",
+		Pattern:  "^Test(Clients|Connections|Forget|Conntrack)",
+		Args:     []string{"-test.parallel=1"},
+		Modules:  []string{"veth", "nf_tables", "nft_*", "nf_conntrack_netlink"},
+		Programs: []string{"ip", "nft"},
+	})
+}
+
 func TestLongVirtualMACInVRF(t *testing.T) {
 	vm.Run(t, vm.Options{
 		Package:  "vipd/vrrp",

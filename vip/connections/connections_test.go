@@ -208,7 +208,7 @@ func TestTickleWaitsUntilTheAddressReceives(t *testing.T) {
 	list.Add(80, netip.MustParseAddrPort("[fd00::2]:40000"))
 	link, err := netlink.LinkByName("eth0")
 	l.must(err)
-	l.must(awaitLocalRoute(t.Context(), list.Local, link))
+	l.must(awaitLocalRoute(t.Context(), list.Local, link.Attrs().Index))
 	nstest.IP(t, "-6 route del table local fd00::100")
 
 	ctx, cancel := context.WithCancel(t.Context())

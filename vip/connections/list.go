@@ -12,6 +12,9 @@ import (
 type List struct {
 	Local   netip.Addr `json:"local"`
 	Records []byte     `json:"records,omitempty"`
+	// Translated is the number of connections, at the end of the list, whose destination the host translates. Their server may be
+	// another machine, on which they can survive.
+	Translated int `json:"translated,omitempty"`
 }
 
 // portsSize is the size of the two ports at the start of a record.
@@ -49,8 +52,12 @@ func (l List) Split(n int) (parts []List) {
 	if len(l.Records) == 0 {
 		return []List{l}
 	}
+	after := l.Len()
 	for records := range slices.Chunk(l.Records, n*l.recordSize()) {
-		parts = append(parts, List{Local: l.Local, Records: records})
+		part := List{Local: l.Local, Records: records}
+		after -= part.Len()
+		part.Translated = min(max(l.Translated-after, 0), part.Len())
+		parts = append(parts, part)
 	}
 	return parts
 }

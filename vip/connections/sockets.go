@@ -20,28 +20,8 @@ const (
 	abortsPerBurst  = 50
 )
 
-// Find returns the TCP connections whose local end is one of the addresses, up to limit in total. That includes
-// connections that this host has opened from such an address, but no forwarded ones, which have no socket. An address
-// without connections has no entry.
-func Find(ctx context.Context, addresses []netip.Addr, limit int) (map[netip.Addr]List, error) {
-	lists := map[netip.Addr]List{}
-	found := 0
-	err := eachSocket(ctx, addresses, func(s socket) {
-		if found == limit {
-			return
-		}
-		found++
-		local := s.local()
-		list := lists[local.Addr()]
-		list.Local = local.Addr()
-		list.Add(local.Port(), s.peer())
-		lists[local.Addr()] = list
-	})
-	return lists, err
-}
-
-// Abort closes the connections that [Find] would return, like `ss --kill`, and returns their number. The local program
-// gets ECONNABORTED. Listening sockets are not affected.
+// Abort closes the TCP sockets whose local end is one of the addresses, like `ss --kill`, and returns their number. The local
+// program gets ECONNABORTED. Listening sockets are not affected.
 //
 // Listing the sockets takes time, in which an address may return to the host. Abort therefore calls isGone for each
 // socket after it has listed them, and spares those for which it returns false.
@@ -50,12 +30,11 @@ func Abort(ctx context.Context, addresses []netip.Addr, isGone func(netip.Addr) 
 	if err := eachSocket(ctx, addresses, func(s socket) { sockets = append(sockets, s) }); err != nil {
 		return 0, err
 	}
-	diag, err := nl.Subscribe(unix.NETLINK_SOCK_DIAG) // Without groups, this only opens a socket.
+	diag, err := openSession(unix.NETLINK_SOCK_DIAG)
 	if err != nil {
 		return 0, fmt.Errorf("open a sock_diag socket: %w", err)
 	}
-	defer diag.Close()
-	handles := map[int]*nl.SocketHandle{unix.NETLINK_SOCK_DIAG: {Socket: diag}}
+	defer diag.close()
 
 	count := 0
 	pace := pacer{perBurst: abortsPerBurst}
@@ -63,10 +42,7 @@ func Abort(ctx context.Context, addresses []netip.Addr, isGone func(netip.Addr) 
 		if !isGone(s.local().Addr()) {
 			continue
 		}
-		request := s.destroyRequest()
-		request.Sockets = handles
-		_, err := request.Execute(unix.NETLINK_SOCK_DIAG, 0)
-		switch {
+		switch err := diag.execute(s.destroyRequest()); {
 		case err == nil:
 			count++
 		case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ESTALE): // The connection has ended by itself.
@@ -97,10 +73,7 @@ const (
 
 // eachSocket calls visit for every connected TCP socket whose local end is one of the addresses.
 func eachSocket(ctx context.Context, addresses []netip.Addr, visit func(socket)) error {
-	wanted := make(map[netip.Addr]bool, len(addresses))
-	for _, ip := range addresses {
-		wanted[ip] = true
-	}
+	wanted := setOf(addresses)
 	query := make([]byte, socketIDOffset+socketIDSize+8) // struct inet_diag_req
 	binary.NativeEndian.PutUint32(query[socketIDOffset+socketIDSize:], connectedStates)
 	request := nl.NewNetlinkRequest(getTCPSockets, unix.NLM_F_DUMP)

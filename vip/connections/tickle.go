@@ -29,13 +29,15 @@ const (
 	flagACK       = 0x10
 )
 
-// tickleFlags has the flags of the two segments that each peer gets. A stateful firewall drops most bare ACKs with a wrong
-// sequence number, but passes a SYN+ACK. That is not enough either: the host's own firewall may accept only a SYN as new,
-// and a client may limit its replies to SYNs (RFC 5961, section 7).
-var tickleFlags = [...]byte{flagACK, flagSYN | flagACK}
-
 // Tickle sends a tickle to the peer of each connection in a list. The local address must be on the named interface. The
 // segments pass the host's packet filter like any others. Tickle needs CAP_NET_RAW and CAP_NET_ADMIN.
+//
+// A peer gets an ACK and a SYN+ACK. Its stateful firewall drops most bare ACKs with a wrong sequence number, and it may limit its
+// replies to SYNs (RFC 5961, section 7). If this host tracks connections, it is first told that the connection is established, so that
+// its own firewall passes the exchange and its NAT rules leave it alone.
+//
+// A translated connection gets only the SYN+ACK, which conntrack ignores. The reply therefore follows the NAT rules to a server, and
+// that resets the connection only if it does not know it.
 //
 // A segment that cannot be sent is not an error, because a peer may be unreachable. Any segment can get lost, and Linux
 // answers only one per connection in 500 ms, so the caller should repeat the call after a longer pause.
@@ -49,16 +51,31 @@ func Tickle(ctx context.Context, interfaceName string, list List) error {
 		return fmt.Errorf("open a raw socket on %s: %w", list.Local, err)
 	}
 	defer unix.Close(fd)
-	if err := awaitLocalRoute(ctx, list.Local, link); err != nil {
+	if err := awaitLocalRoute(ctx, list.Local, link.Attrs().Index); err != nil {
 		return err
 	}
 
-	pace := pacer{perBurst: ticklesPerBurst}
-	for port, peer := range list.All() {
-		to := socketAddress(peer.Addr(), link)
-		for _, flags := range tickleFlags {
-			_ = unix.Sendto(fd, segment(netip.AddrPortFrom(list.Local, port), peer, flags), unix.MSG_DONTWAIT, to)
+	admit := func(_, _ netip.AddrPort) {}
+	if usesConntrack() {
+		conntrack, err := openSession(unix.NETLINK_NETFILTER)
+		if err != nil {
+			return fmt.Errorf("open a conntrack socket: %w", err)
 		}
+		defer conntrack.close()
+		// The request fails if the connection has an entry, as from conntrackd. Without one, most firewalls pass the tickle too.
+		admit = func(peer, local netip.AddrPort) { _ = conntrack.execute(admitRequest(peer, local)) }
+	}
+
+	pace := pacer{perBurst: ticklesPerBurst}
+	untranslated := list.Len() - list.Translated
+	for port, peer := range list.All() {
+		local, to := netip.AddrPortFrom(list.Local, port), socketAddress(peer.Addr(), link)
+		if untranslated > 0 {
+			untranslated--
+			admit(peer, local)
+			_ = unix.Sendto(fd, segment(local, peer, flagACK), unix.MSG_DONTWAIT, to)
+		}
+		_ = unix.Sendto(fd, segment(local, peer, flagSYN|flagACK), unix.MSG_DONTWAIT, to)
 		if err := pace.step(ctx); err != nil {
 			return err
 		}
@@ -71,14 +88,14 @@ func Tickle(ctx context.Context, interfaceName string, list List) error {
 // Linux adds the local route of an IPv6 address from a work queue, even without duplicate address detection. A segment that
 // is sent earlier causes a neighbour solicitation from the address, and the host drops the reply. All traffic to that
 // neighbour, which may be the gateway, would then wait a second for the next solicitation.
-func awaitLocalRoute(ctx context.Context, local netip.Addr, link netlink.Link) error {
+func awaitLocalRoute(ctx context.Context, local netip.Addr, linkIndex int) error {
 	if local.Is4() {
 		return nil
 	}
 	isLocal := func(r netlink.Route) bool { return r.Type == unix.RTN_LOCAL }
 	for deadline := time.Now().Add(localRouteTimeout); time.Now().Before(deadline); {
 		// The lookup fails while no route at all covers the address.
-		routes, _ := netlink.RouteGetWithOptions(local.AsSlice(), &netlink.RouteGetOptions{OifIndex: link.Attrs().Index})
+		routes, _ := netlink.RouteGetWithOptions(local.AsSlice(), &netlink.RouteGetOptions{OifIndex: linkIndex})
 		if slices.ContainsFunc(routes, isLocal) {
 			return nil
 		}

@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -25,6 +26,7 @@ func (r *Reconciler) execute(o observation, p plan, actions handoverActions) lea
 	if update.Restored {
 		r.restoredAt = time.Now()
 	}
+	r.streams.follow(o.view, r.opts.Server.OnHost(), update.Restored)
 	r.recordRefusals(actions.serve, update.Outcome)
 	r.unreleased.set(r.handovers.unreleased)
 	r.lastHolders = lastHolders(o.view, o.node, r.handovers.groupsIn(preparing, serving), r.lastHolders)
@@ -33,7 +35,10 @@ func (r *Reconciler) execute(o observation, p plan, actions handoverActions) lea
 		if a := o.view.Assignments[g.Name]; a.Holder == o.node && o.fallback == nil {
 			arrival.Token = a.Generation
 		}
-		r.scripts.startPrepare(g, arrival, r.unreleased.await)
+		r.scripts.startPrepare(g, arrival, func(ctx context.Context) {
+			r.streams.beforePrepare(ctx, g)
+			r.unreleased.await()
+		})
 	}
 	for _, g := range actions.release {
 		r.scripts.startRelease(g, o.hasFailed(g))

@@ -24,6 +24,7 @@ import (
 	"vipd/cluster/uptime"
 	"vipd/vip"
 	"vipd/vip/announce"
+	"vipd/vip/connections"
 )
 
 const (
@@ -114,6 +115,8 @@ type Options struct {
 	RunChecks func(context.Context, []state.Check) map[string]check.Status
 	// RunCheckOn is [check.Peers.Retest].
 	RunCheckOn func(ctx context.Context, node string, c state.Check) (passes bool, err error)
+	// ForgetStreams is like [connections.ForgetStreams].
+	ForgetStreams func(context.Context, map[netip.Addr]connections.Stale) (int, error)
 	// RecordTakeovers adds takeovers to the cluster's history. It must not block.
 	RecordTakeovers func([]Takeover)
 	// Triggers are notified when the state, or something that one of the above returns, has changed.
@@ -164,6 +167,7 @@ type Reconciler struct {
 	scripts    *scriptRuns
 	units      *unitJobs
 	unreleased *unreleasedFile
+	streams    *streams
 	services   *serviceFailures
 	standby    standbyTests
 	stopping   atomic.Bool
@@ -189,6 +193,7 @@ func NewReconciler(opts Options) *Reconciler {
 		handovers:       newHandovers(left, rand.Uint64()>>1),
 		leaseAcquiredAt: uptime.Never,
 		unreleased:      unreleased,
+		streams:         newStreams(opts),
 		units:           newUnitJobs(opts, func() { loop.Wake(wake); opts.StatusChanged.Notify() }),
 		takeovers:       newTakeoverTracker(),
 		scripts:         newScriptRuns(opts.Scripts, opts.Clock, wake),
@@ -254,6 +259,12 @@ func (r *Reconciler) WatchHost(ctx context.Context) error {
 // RecordUnreleased keeps the list of release scripts that a crash would leave on disk, until ctx ends.
 func (r *Reconciler) RecordUnreleased(ctx context.Context) error {
 	r.unreleased.run(ctx)
+	return nil
+}
+
+// RedirectStreams makes UDP streams follow the addresses that arrive or leave, until ctx ends.
+func (r *Reconciler) RedirectStreams(ctx context.Context) error {
+	r.streams.run(ctx)
 	return nil
 }
 

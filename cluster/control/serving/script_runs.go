@@ -96,9 +96,9 @@ func newScriptRuns(scripts Scripts, clock platform.Clock, exited chan<- struct{}
 }
 
 // startPrepare calls first in the background, and then runs the script.
-func (s *scriptRuns) startPrepare(g *state.Group, arrival Arrival, first func()) {
+func (s *scriptRuns) startPrepare(g *state.Group, arrival Arrival, first func(context.Context)) {
 	s.start(scriptKey{g.Name, Preparing}, g.Prepare, func(ctx context.Context) error {
-		first()
+		first(ctx)
 		return s.scripts.Prepare(ctx, g, arrival)
 	})
 }

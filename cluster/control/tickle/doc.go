@@ -9,7 +9,6 @@ package tickle
 
 import (
 	"vipd/cluster/control/serving"
-	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/vip/connections"
 )
@@ -32,10 +31,4 @@ type Part struct {
 type Holder interface {
 	Active() serving.ActiveGroups
 	ActiveChanged() *loop.Topic
-}
-
-// resetsConnections reports whether a group's connections end with a change of the holder. With `guard: arp`, a host
-// keeps handling packets for the addresses after a move, so its connections can continue. g may be nil.
-func resetsConnections(g *state.Group) bool {
-	return g != nil && !g.KeepConnections && g.Guard != state.GuardARP
 }

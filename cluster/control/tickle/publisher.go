@@ -97,7 +97,7 @@ func (p *Publisher) step(ctx context.Context) {
 	if len(served) > 0 {
 		p.isIdle.Store(false)
 	}
-	maps.DeleteFunc(p.entries, func(ip netip.Addr, _ *entry) bool { return !resetsConnections(cluster.State.GroupOf(ip)) })
+	maps.DeleteFunc(p.entries, func(ip netip.Addr, _ *entry) bool { return !cluster.State.GroupOf(ip).ResetsConnections() })
 	p.list(ctx, cluster, served)
 	p.send(ctx, cluster)
 	p.closeMoved(ctx, cluster)
@@ -145,7 +145,7 @@ func (p *Publisher) list(ctx context.Context, cluster health.Cluster, served map
 			p.entries[ip] = e
 		}
 		if err == nil && !bytes.Equal(e.list.Records, lists[ip].Records) {
-			e.list.Records = lists[ip].Records
+			e.list.Records, e.list.Translated = lists[ip].Records, lists[ip].Translated
 			e.sentTo = nil
 		}
 		e.servedAt, e.isReleased = released[view.GroupOf(ip).Name]
@@ -276,7 +276,7 @@ func (p *Publisher) closeMoved(ctx context.Context, cluster health.Cluster) {
 // addressesOf returns the addresses of those groups whose connections are reset.
 func addressesOf(view *state.State, groups iter.Seq[string]) (addresses []netip.Addr) {
 	for name := range groups {
-		if g := view.Groups[name]; resetsConnections(g) {
+		if g := view.Groups[name]; g.ResetsConnections() {
 			for _, a := range g.Addresses {
 				addresses = append(addresses, a.Prefix.Addr())
 			}

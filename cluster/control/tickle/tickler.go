@@ -132,7 +132,7 @@ func (t *Tickler) schedule() (due []*batch, interfaces map[netip.Addr][]string, 
 		interfaces[a.Prefix.Addr()] = append(interfaces[a.Prefix.Addr()], a.Interface)
 	}
 	view := t.opts.Replica.View()
-	t.batches = slices.DeleteFunc(t.batches, func(b *batch) bool { return !resetsConnections(view.GroupOf(b.list.Local)) })
+	t.batches = slices.DeleteFunc(t.batches, func(b *batch) bool { return !view.GroupOf(b.list.Local).ResetsConnections() })
 
 	for _, b := range t.batches {
 		if interfaces[b.list.Local] == nil {
@@ -160,6 +160,9 @@ func (t *Tickler) advance(sent []*batch) (round int) {
 	defer t.mu.Unlock()
 	for _, b := range sent {
 		b.round++
+		// A translated connection that has survived has a conntrack entry by now, which protects it. The others may be stuck in the
+		// host's firewall.
+		b.list.Translated = 0
 		if b.round < len(pauses) {
 			b.due = time.Now().Add(pauses[b.round])
 		}

@@ -125,6 +125,12 @@ func (g *Group) NeedsConflictProbe() bool { return g.Probe && g.VRRP == nil }
 // FallsBack reports whether nodes without quorum elect a holder for the group by VRRP.
 func (g *Group) FallsBack() bool { return g.OnQuorumLoss == QuorumLossVRRP }
 
+// ResetsConnections reports whether a group's connections end with a change of the holder. With `guard: arp`, a host keeps handling
+// packets for the addresses after a move, so its connections can continue. g may be nil.
+func (g *Group) ResetsConnections() bool {
+	return g != nil && !g.KeepConnections && g.Guard != GuardARP
+}
+
 // UsesInterface reports whether the group has an address on an interface.
 func (g *Group) UsesInterface(iface string) bool {
 	return slices.ContainsFunc(g.Addresses, func(address Address) bool { return address.Interface == iface })

@@ -77,6 +77,11 @@ func (k processKernel) AbortConnections(
 	return count, err
 }
 
+// ForgetStreams implements platform.Kernel. The simulated hosts do not track connections.
+func (processKernel) ForgetStreams(context.Context, map[netip.Addr]connections.Stale) (int, error) {
+	return 0, nil
+}
+
 // Tickle implements platform.Kernel. It resets a client if the host serves the address and has no socket for that client.
 func (k processKernel) Tickle(_ context.Context, _ string, list connections.List) error {
 	return k.call(func() error {

@@ -1,0 +1,77 @@
+package connections
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+)
+
+const deletionsPerBurst = 50
+
+// Stale says which of the UDP streams to an address have a conntrack entry that no longer applies.
+type Stale uint8
+
+// The values of Stale.
+const (
+	AllStreams   Stale = iota
+	Untranslated       // those without DNAT
+	Unanswered         // those without DNAT that have had no reply
+)
+
+func (s Stale) includes(f flow) bool {
+	sparedBy := [...]uint32{Untranslated: statusDNAT, Unanswered: statusDNAT | statusReplied}
+	return f.status&sparedBy[s] == 0
+}
+
+// ForgetStreams deletes conntrack entries of UDP streams to addresses, and returns their number. The kernel applies its NAT rules only
+// to the first packet of a stream, and keeps the result for as long as packets follow. Streams that come from an address, or are
+// translated to come from it, stay.
+func ForgetStreams(ctx context.Context, stale map[netip.Addr]Stale) (count int, err error) {
+	if !usesConntrack() {
+		return 0, nil
+	}
+	awaitLocalRoutes(ctx, stale)
+	var requests []*nl.NetlinkRequest
+	err = eachFlow(ctx, unix.IPPROTO_UDP, slices.Collect(maps.Keys(stale)), 0, func(f flow) {
+		if stale[f.server.Addr()].includes(f) {
+			requests = append(requests, f.deleteRequest())
+		}
+	})
+	if err != nil || len(requests) == 0 {
+		return 0, err
+	}
+	conntrack, err := openSession(unix.NETLINK_NETFILTER)
+	if err != nil {
+		return 0, fmt.Errorf("open a conntrack socket: %w", err)
+	}
+	defer conntrack.close()
+	pace := pacer{perBurst: deletionsPerBurst}
+	for _, request := range requests {
+		if err := conntrack.execute(request); err == nil {
+			count++
+		} else if !errors.Is(err, unix.ENOENT) { // The entry may have expired.
+			return count, fmt.Errorf("delete a conntrack entry: %w", err)
+		}
+		if err := pace.step(ctx); err != nil {
+			return count, err
+		}
+	}
+	return count, nil
+}
+
+// awaitLocalRoutes waits for the IPv6 addresses that the host has just got. Until then, a NAT rule for local addresses would not match.
+func awaitLocalRoutes(ctx context.Context, stale map[netip.Addr]Stale) {
+	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_V6) // Most streams follow even without the wait.
+	for _, a := range addresses {
+		if ip, _ := netip.AddrFromSlice(a.IP); stale[ip] != AllStreams {
+			_ = awaitLocalRoute(ctx, ip, a.LinkIndex)
+		}
+	}
+}
