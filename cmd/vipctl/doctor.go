@@ -34,7 +34,8 @@ func (c *ctl) doctorCommand() *cobra.Command {
   scripts           which users can write to the script directories
   ports             whether another program uses them, if the node is not a member yet or vipd is stopped
   peers             whether their ports are reachable, and whether full-size packets arrive
-  firewall          whether nftables drops packets from other nodes or from VRRP routers
+  firewall          whether nftables drops packets from other nodes or from VRRP routers, or vipd's TCP resets
+  fence             rules and routes that bypass it, and traffic classes that it changes
   addresses         whether a host outside the cluster uses a virtual IP, whether this host's own connections use
                     one, and whether the groups' addresses are in the subnets of their interfaces
 

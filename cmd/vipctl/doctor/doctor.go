@@ -93,7 +93,9 @@ func Examine(ctx context.Context, h Host) []Finding {
 		h.checkPorts,
 		h.checkPeers,
 		h.checkFirewall,
+		h.checkResets,
 		h.checkUnfenced,
+		h.checkClasses,
 		h.checkDuplicates,
 		h.checkSourceAddress,
 		h.checkSubnets,
@@ -103,7 +105,7 @@ func Examine(ctx context.Context, h Host) []Finding {
 	if h.File.Witness {
 		checks = []func(context.Context) []Finding{
 			h.checkNode, h.checkClock, h.checkDisk, h.checkListen, h.checkDefaultListen, h.checkPorts, h.checkPeers,
-			h.checkFirewall,
+			h.checkFirewall, h.checkWitnessAddresses,
 		}
 	}
 	var found []Finding

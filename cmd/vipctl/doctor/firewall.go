@@ -9,13 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// packet is the first packet of a connection or request from a peer.
+// packet is the first packet of a connection or request from a peer, or a reset that this host sends.
 type packet struct {
 	what     string
 	protocol byte
 	port     uint16
 	ipv6     bool
-	link     *net.Interface // the incoming interface; nil: unknown
+	link     *net.Interface // through which it passes; nil: unknown
+
+	isReset    bool   // it belongs to an established connection, but has no socket
+	sourcePort uint16 // of a reset; 0: unknown
 }
 
 // checkFirewall evaluates the nftables ruleset, which includes the rules of iptables-nft, to see whether it drops
@@ -48,7 +51,7 @@ func droppedPackets(conn *nftables.Conn, packets []packet) (found []Finding) {
 			found = append(found, Finding{
 				Severity: Problem,
 				About:    "firewall",
-				Text:     fmt.Sprintf("chain %s of table %s drops %s", c.Name, c.Table.Name, p.what),
+				Text:     nameOf(c) + " drops " + p.what,
 				Remedy:   p.allowCommand(c, table),
 			})
 		}
@@ -67,10 +70,8 @@ func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
 		match = "meta l4proto vrrp"
 		richMatch = "protocol value=vrrp"
 	}
-	source := "ip saddr PEER"
 	richSource := "family=ipv4 source address=PEER"
 	if p.ipv6 {
-		source = "ip6 saddr PEER"
 		richSource = "family=ipv6 source address=PEER"
 	}
 	usesUFW := table.rules["ufw-user-input"] != nil || table.rules["ufw6-user-input"] != nil
@@ -81,13 +82,29 @@ func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
 	case usesUFW && p.port != 0:
 		return fmt.Sprintf("ufw allow from PEER to any port %d%s", p.port, perPeer)
 	}
+	return fmt.Sprintf("%s %s saddr PEER %s accept%s, and add the rules to the firewall's configuration, such as /etc/nftables.conf",
+		insertCommand(c), ipKeyword(p.ipv6), match, perPeer)
+}
+
+func nameOf(c *nftables.Chain) string {
+	return fmt.Sprintf("chain %s of table %s", c.Name, c.Table.Name)
+}
+
+// insertCommand returns the beginning of a command that puts a rule first in a chain.
+func insertCommand(c *nftables.Chain) string {
 	families := map[nftables.TableFamily]string{
 		nftables.TableFamilyIPv4: "ip",
 		nftables.TableFamilyIPv6: "ip6",
 		nftables.TableFamilyINet: "inet",
 	}
-	return fmt.Sprintf("nft insert rule %s %s %s %s %s accept%s, and add the rules to the firewall's configuration, "+
-		"such as /etc/nftables.conf", families[c.Table.Family], c.Table.Name, c.Name, source, match, perPeer)
+	return fmt.Sprintf("nft insert rule %s %s %s", families[c.Table.Family], c.Table.Name, c.Name)
+}
+
+func ipKeyword(ipv6 bool) string {
+	if ipv6 {
+		return "ip6"
+	}
+	return "ip"
 }
 
 // packets returns the packets that other nodes and routers send to this one.

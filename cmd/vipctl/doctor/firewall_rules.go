@@ -85,12 +85,19 @@ func (r ruleset) match(exprs []expr.Any, p packet) (result expr.Verdict, certain
 			conntrack, isConntrack := e.Info.(*xt.ConntrackMtinfo3)
 			switch {
 			case e.Name == "comment":
+			case e.Name == "owner" && p.isReset && !isInvertedOwner(e):
+				return none, certain
 			case !isConntrack || conntrack.MatchFlags&^uint16(xt.ConntrackStateAlias) != uint16(xt.ConntrackState):
 				certain = false
-			case (conntrack.StateMask&stateNew == 0) != (conntrack.InvertFlags&uint16(xt.ConntrackState) != 0):
+			case (conntrack.StateMask&p.state() == 0) != (conntrack.InvertFlags&uint16(xt.ConntrackState) != 0):
 				return none, certain
 			}
-		case *expr.Meta, *expr.Ct, *expr.Payload:
+		case *expr.Meta:
+			if p.isReset && (e.Key == expr.MetaKeySKUID || e.Key == expr.MetaKeySKGID) {
+				return none, certain
+			}
+			p.load(e, registers)
+		case *expr.Ct, *expr.Payload:
 			p.load(e, registers)
 		case *expr.Bitwise:
 			registers[e.DestRegister] = masked(registers[e.SourceRegister], e)
@@ -175,8 +182,20 @@ func masked(value []byte, e *expr.Bitwise) []byte {
 	return out
 }
 
-// stateNew is NF_CT_STATE_BIT(IP_CT_NEW), the state of a first packet.
-const stateNew = 1 << 3
+// isInvertedOwner reports whether an owner match of iptables may be negated, so that it applies to a packet without a socket.
+func isInvertedOwner(m *expr.Match) bool {
+	const invertOffset = 17 // in struct xt_owner_match_info
+	info, ok := m.Info.(*xt.Unknown)
+	return !ok || len(*info) <= invertOffset || (*info)[invertOffset] != 0
+}
+
+// state returns the bit of the packet's state in conntrack.
+func (p packet) state() uint16 {
+	if p.isReset {
+		return uint16(expr.CtStateBitESTABLISHED)
+	}
+	return uint16(expr.CtStateBitNEW)
+}
 
 // load executes an expression that loads a property of the packet into a register. An unknown property loads nil.
 func (p packet) load(e expr.Any, registers map[uint32][]byte) {
@@ -185,16 +204,19 @@ func (p packet) load(e expr.Any, registers map[uint32][]byte) {
 		registers[e.Register] = nil
 		switch e.Key {
 		case expr.CtKeySTATE:
-			registers[e.Register] = binary.NativeEndian.AppendUint32(nil, stateNew)
+			registers[e.Register] = binary.NativeEndian.AppendUint32(nil, uint32(p.state()))
 		case expr.CtKeySTATUS: // neither confirmed nor translated
 			registers[e.Register] = make([]byte, 4)
 		}
 	case *expr.Payload:
 		registers[e.DestRegister] = nil
 		hasPorts := p.protocol == unix.IPPROTO_TCP || p.protocol == unix.IPPROTO_UDP
-		isDestinationPort := e.Base == expr.PayloadBaseTransportHeader && e.Offset == 2 && e.Len == 2
-		if isDestinationPort && hasPorts {
-			registers[e.DestRegister] = binary.BigEndian.AppendUint16(nil, p.port)
+		port := map[uint32]uint16{0: p.sourcePort, 2: p.port}[e.Offset]
+		if p.isReset && e.Offset == 2 {
+			port = unusedPort // Clients have ports that no rule names.
+		}
+		if e.Base == expr.PayloadBaseTransportHeader && e.Len == 2 && hasPorts && port != 0 {
+			registers[e.DestRegister] = binary.BigEndian.AppendUint16(nil, port)
 		}
 		isIPv4Protocol := e.Base == expr.PayloadBaseNetworkHeader && e.Offset == 9 && e.Len == 1
 		if isIPv4Protocol && !p.ipv6 {
@@ -209,9 +231,9 @@ func (p packet) load(e expr.Any, registers map[uint32][]byte) {
 			registers[e.Register] = []byte{unix.NFPROTO_IPV6}
 		case e.Key == expr.MetaKeyNFPROTO:
 			registers[e.Register] = []byte{unix.NFPROTO_IPV4}
-		case e.Key == expr.MetaKeyIIF && p.link != nil:
+		case (e.Key == expr.MetaKeyIIF || e.Key == expr.MetaKeyOIF) && p.link != nil:
 			registers[e.Register] = binary.NativeEndian.AppendUint32(nil, uint32(p.link.Index))
-		case e.Key == expr.MetaKeyIIFNAME && p.link != nil:
+		case (e.Key == expr.MetaKeyIIFNAME || e.Key == expr.MetaKeyOIFNAME) && p.link != nil:
 			registers[e.Register] = append([]byte(p.link.Name), make([]byte, unix.IFNAMSIZ-len(p.link.Name))...)
 		}
 	}

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -10,6 +11,8 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/xt"
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
 
 	"vipd/vip/fence"
 )
@@ -24,7 +27,7 @@ func (h Host) checkUnfenced(context.Context) []Finding {
 	isVirtual := func(ip netip.Addr) bool {
 		return slices.ContainsFunc(virtual, func(u virtualIP) bool { return u.prefix.Addr() == ip })
 	}
-	return slices.Concat(unfencedRules(isVirtual), proxiedAddresses(isVirtual), xdpPrograms(virtual))
+	return slices.Concat(unfencedRules(isVirtual), proxiedAddresses(isVirtual), divertedAddresses(virtual), xdpPrograms(virtual))
 }
 
 func unfenced(text, remedy string) Finding {
@@ -34,35 +37,42 @@ func unfenced(text, remedy string) Finding {
 // unfencedRules examines the nftables ruleset, which includes the rules of iptables-nft. It sees the addresses that a
 // rule names, but not those in sets and maps.
 func unfencedRules(isVirtual func(netip.Addr) bool) (found []Finding) {
+	usesNAT := false
+	eachRule(func(c *nftables.Chain, _ *nftables.Rule) { usesNAT = usesNAT || isNAT(c) })
+	eachRule(func(c *nftables.Chain, rule *nftables.Rule) {
+		where := nameOf(c)
+		switch r := summarize(rule.Exprs, isVirtual); {
+		case r.offloads && usesNAT:
+			found = append(found, unfenced(where+" offloads connections to a flowtable, where they bypass the fence",
+				"exclude translated connections: add `ct status & (snat | dnat) == 0` before `flow add`"))
+		case r.classifies && runsBesideNAT(c):
+			found = append(found, unfenced(where+" classifies packets at the priority of NAT, and so confuses the fence",
+				"move the rule to a chain with the priority `mangle`"))
+		case r.target.IsValid() && r.rewrites:
+			found = append(found, unfenced(fmt.Sprintf("%s writes %s into packets without NAT", where, r.target),
+				"use `snat` or `dnat` instead"))
+		case r.target.IsValid() && r.matched.IsValid() && r.matched != r.target:
+			found = append(found, unfenced(
+				fmt.Sprintf("%s translates the virtual IP %s to the virtual IP %s", where, r.matched, r.target),
+				"translate to a fixed address, or manage the two addresses with separate clusters"))
+		}
+	})
+	return found
+}
+
+// eachRule visits the rules of all tables. The kernel check reports why they cannot be read.
+func eachRule(visit func(*nftables.Chain, *nftables.Rule)) {
 	conn, err := nftables.New()
 	if err != nil {
-		return nil // The kernel check reports why.
+		return
 	}
 	chains, _ := conn.ListChains()
-	usesNAT := slices.ContainsFunc(chains, func(c *nftables.Chain) bool { return c.Type == nftables.ChainTypeNAT })
 	for _, c := range chains {
-		where := fmt.Sprintf("chain %s of table %s", c.Name, c.Table.Name)
 		rules, _ := conn.GetRules(c.Table, c) // A chain that was just deleted has no rules.
 		for _, rule := range rules {
-			r := summarize(rule.Exprs, isVirtual)
-			switch {
-			case r.offloads && usesNAT:
-				found = append(found, unfenced(where+" offloads connections to a flowtable, where they bypass the fence",
-					"exclude translated connections: add `ct status & (snat | dnat) == 0` before `flow add`"))
-			case r.classifies && runsBesideNAT(c):
-				found = append(found, unfenced(where+" classifies packets at the priority of NAT, and so confuses the fence",
-					"move the rule to a chain with the priority `mangle`"))
-			case r.target.IsValid() && r.rewrites:
-				found = append(found, unfenced(fmt.Sprintf("%s writes %s into packets without NAT", where, r.target),
-					"use `snat` or `dnat` instead"))
-			case r.target.IsValid() && r.matched.IsValid() && r.matched != r.target:
-				found = append(found, unfenced(
-					fmt.Sprintf("%s translates the virtual IP %s to the virtual IP %s", where, r.matched, r.target),
-					"translate to a fixed address, or manage the two addresses with separate clusters"))
-			}
+			visit(c, rule)
 		}
 	}
-	return found
 }
 
 // runsBesideNAT reports whether another program's base chain runs between the fence's chains before and after NAT.
@@ -126,6 +136,44 @@ func proxiedAddresses(isVirtual func(netip.Addr) bool) (found []Finding) {
 		if ip, _ := netip.AddrFromSlice(n.IP); err == nil && isVirtual(ip) {
 			found = append(found, unfenced(fmt.Sprintf("this host proxies neighbour discovery for %s", ip),
 				fmt.Sprintf("ip -6 neighbour delete proxy %s dev %s", ip, link.Attrs().Name)))
+		}
+	}
+	return found
+}
+
+// divertedAddresses finds the routing rules that can send the packets of a virtual IP to another machine although this host has the
+// address. A transparent proxy in a container is reached like that, and the fence takes it for routing.
+func divertedAddresses(virtual []virtualIP) (found []Finding) {
+	for _, u := range virtual {
+		ip := u.prefix.Addr().AsSlice()
+		covers := func(network *net.IPNet) bool { return network == nil || network.Contains(ip) }
+		family := nl.GetIPFamily(ip)
+		rules, _ := netlink.RuleList(family)
+		for _, rule := range rules {
+			if rule.Table == unix.RT_TABLE_LOCAL {
+				break
+			}
+			if rule.Table == unix.RT_TABLE_UNSPEC || !covers(rule.Dst) { // The rule for VRFs names no table.
+				continue
+			}
+			routes, _ := netlink.RouteListFiltered(family, &netlink.Route{Table: rule.Table}, netlink.RT_FILTER_TABLE)
+			if slices.ContainsFunc(routes, func(r netlink.Route) bool { return r.Gw != nil && covers(r.Dst) }) {
+				found = append(found, unfenced(
+					fmt.Sprintf("the routing rule %d can send the packets of %s to a proxy without NAT", rule.Priority, u.prefix.Addr()),
+					"reach the proxy with `dnat` or `tproxy`, which the fence sees"))
+			}
+		}
+	}
+	return found
+}
+
+// checkWitnessAddresses finds the virtual IPs on a witness's machine, which has no fence.
+func (h Host) checkWitnessAddresses(context.Context) (found []Finding) {
+	own, _ := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	for _, u := range h.virtualIPs() {
+		if slices.ContainsFunc(own, func(a netlink.Addr) bool { return a.IP.Equal(u.prefix.Addr().AsSlice()) }) {
+			found = append(found, unfenced(fmt.Sprintf("this witness has no fence, and its machine has the virtual IP %s", u.prefix.Addr()),
+				"remove the address from this machine's network configuration"))
 		}
 	}
 	return found
