@@ -113,6 +113,9 @@ func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error 
 	for _, addresses := range slices.Repeat(addressCounts, min(*runs, massFailoverRuns)) {
 		batches = append(batches, oneAtATime(massFailoverSettings(bin, addresses), r.massFailoverJob(addresses))...)
 	}
+	if err := r.measurePackets(ctx, packetSettings(bin)); err != nil {
+		return fmt.Errorf("measure the cost of packets: %w", err)
+	}
 	for _, b := range batches {
 		if err := r.run(ctx, b); err != nil {
 			return benchmarkPage.rescue(r.results, err)

@@ -101,6 +101,30 @@ func (v benchmarkView) Idle() table {
 	return t
 }
 
+// Packets returns the table of the cost per packet.
+func (v benchmarkView) Packets() table {
+	t := table{{"", "Without anything", "vipd", "keepalived", "A firewall with conntrack"}}
+	for _, w := range workloads {
+		row := []string{w.title}
+		var base time.Duration
+		for i, s := range packetSettings("") {
+			at := slices.IndexFunc(v.Results.Packets, func(c packetCost) bool { return c.Setting == s.id && c.Workload == w.id })
+			switch {
+			case at < 0:
+				row = append(row, notMeasured)
+			case i == 0:
+				base = v.Results.Packets[at].Added
+				row = append(row, fmt.Sprintf("%.1f µs", base.Seconds()*1e6))
+			default:
+				added := v.Results.Packets[at].Added
+				row = append(row, fmt.Sprintf("%+.2f µs (%+.0f %%)", added.Seconds()*1e6, 100*added.Seconds()/base.Seconds()))
+			}
+		}
+		t = append(t, row)
+	}
+	return t
+}
+
 // DefaultCost returns the idle cost of a host with the default lease, as part of a sentence.
 func (v benchmarkView) DefaultCost() string {
 	cost := meanCost(v.Results.idleCosts("vipd"))

@@ -35,6 +35,7 @@ type results struct {
 	Trials       []trial                  `json:"trials"`
 	LongestPause map[string]time.Duration `json:"longest_pause_ns,omitempty"`
 	Idle         []idleCost               `json:"idle"`
+	Packets      []packetCost             `json:"packets,omitempty"`
 	// Failed lists the jobs that did not produce a result, each as "SETTING JOB".
 	Failed []string `json:"failed,omitempty"`
 	// Repeated lists the jobs that had failed before the run was resumed, in the same form.
