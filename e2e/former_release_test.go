@@ -134,6 +134,9 @@ func (u *upgrade) withRestartHolds() {
 	restart(standby, u.current)
 	restart(u.witness, u.current)
 	u.awaitNewVersion()
+	u.Await("the holder's fence has the new rules", func(ctx context.Context) error {
+		return holder.Host.Command(ctx, "nft", "list", "chain", "inet", "vipd", "untag").Run()
+	})
 	restart(holder, u.current) // It now reads what the upgraded cluster has written.
 
 	u.vipctl(holder, "undrain", standby.Name)

@@ -91,6 +91,8 @@ type Fence interface {
 	Passing() []netip.Addr
 	Counters() (fence.Counters, error)
 	Verify() error
+	// Upgrade converts an adopted fence, after which an earlier release cannot adopt it.
+	Upgrade() error
 	// Restore recreates the fence: closed, with no held addresses, and with the same guarded addresses except serving.
 	Restore(serving []netip.Addr) error
 	// Detach releases this process's resources, but leaves the fence in the kernel.

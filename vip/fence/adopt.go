@@ -26,10 +26,17 @@ func (f *Fence) adopt() (err error) {
 	if err := f.reader.read(f.loadAddresses); err != nil {
 		return errors.Join(ErrGone, err) // The library does not tell a missing set from other errors.
 	}
-	if err := withConn(f.convertFirstLayout); err != nil {
-		return fmt.Errorf("convert the tables of an earlier version: %w", errors.Join(ErrGone, err))
+	// Only in the first layout do renewal packets have a hook of their own in the inet table.
+	err = f.reader.read(func(c *nftables.Conn) error {
+		_, err := c.ListChain(f.tables[inetTable].nft, renewalHook)
+		return err
+	})
+	f.hasFirstLayout = err == nil
+	if f.hasFirstLayout {
+		f.shape, err = readShape(&f.reader, f.tables) // The predecessor has verified these rules until it exited.
+	} else {
+		f.shape, err = sampleShape(&f.reader, &f.writer, patternsOf(f.addresses))
 	}
-	f.shape, err = sampleShape(&f.reader, &f.writer, patternsOf(f.addresses))
 	if err != nil {
 		return err
 	}
@@ -52,18 +59,39 @@ func (f *Fence) loadAddresses(c *nftables.Conn) error {
 	return nil
 }
 
-// convertFirstLayout replaces the rules of 76ef2cd0 in one transaction. Its sets, and so its timers, stay as they are. Only in that
-// layout do renewal packets have a hook of their own in the inet table.
-func (f *Fence) convertFirstLayout(c *nftables.Conn) error {
-	inet := f.tables[inetTable].nft
-	if _, err := c.ListChain(inet, renewalHook); err != nil {
-		return nil //nolint:nilerr // The chain is missing, or else the comparison that follows fails too.
+// Upgrade replaces the rules of adopted tables with those of this version, in one transaction. The sets, and so the timers, stay as
+// they are. Call it once no earlier version will have to adopt the tables again. It usually has nothing to do.
+func (f *Fence) Upgrade() error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	if !f.hasFirstLayout {
+		return nil
 	}
-	obsolete := &nftables.Chain{Table: inet, Name: renewalHook}
-	c.FlushChain(obsolete)
-	c.DelChain(obsolete)
-	for _, t := range f.tables {
-		t.createChains(c, patternsOf(f.addresses))
+	p := patternsOf(f.snapshot())
+	err := withConn(func(c *nftables.Conn) error {
+		obsolete := &nftables.Chain{Table: f.tables[inetTable].nft, Name: renewalHook}
+		c.FlushChain(obsolete)
+		c.DelChain(obsolete)
+		for _, t := range f.tables {
+			t.createChains(c, p)
+		}
+		return c.Flush()
+	})
+	if err == nil {
+		f.leaveFirstLayout()
+		err = f.learnShape(p)
 	}
-	return c.Flush()
+	if err != nil {
+		return fmt.Errorf("upgrade the fence: %w", f.diagnose(err))
+	}
+	return nil
+}
+
+// leaveFirstLayout records that the tables have the rules of this version. The caller holds writeMu.
+func (f *Fence) leaveFirstLayout() {
+	f.addressesMu.Lock()
+	defer f.addressesMu.Unlock()
+	if f.hasFirstLayout {
+		f.hasFirstLayout, f.shape = false, shape{}
+	}
 }

@@ -75,7 +75,7 @@ type Options struct {
 // A Fence is the pair of nftables tables in the network namespace of the calling threads. It is safe for concurrent
 // use.
 //
-// Open, Guard, Pass, Block, Restore and Close are nftables transactions. They wait while another program loads a
+// Open, Guard, Pass, Block, Upgrade, Restore and Close are nftables transactions. They wait while another program loads a
 // ruleset, which can take seconds. Extend and Shut wait neither for other programs nor for a concurrent Guard, Pass,
 // Block or Verify.
 type Fence struct {
@@ -85,6 +85,8 @@ type Fence struct {
 	// The locks are taken in this order.
 	writeMu sync.Mutex // held during changes of the address sets
 	writer  writer
+	// hasFirstLayout is set while adopted tables have the rules of 76ef2cd0, which do not depend on the addresses.
+	hasFirstLayout bool
 
 	leaseMu sync.Mutex
 	lease   lease
@@ -261,11 +263,12 @@ func (f *Fence) changeBatch(batch []netip.Addr, edits []edit) error {
 		e.record(content, batch)
 	}
 	after := patternsOf(content)
+	changesHooks := after != before && !f.hasFirstLayout
 	err := f.writer.commit(func(tx *transaction) {
 		for _, e := range edits {
 			e.queue(tx, f.tables, batch)
 		}
-		if after != before {
+		if changesHooks {
 			replaceHookRules(tx, f.tables, after)
 		}
 	})
@@ -276,7 +279,7 @@ func (f *Fence) changeBatch(batch []netip.Addr, edits []edit) error {
 		delete(f.exposed, ip)
 	}
 	f.setAddresses(content)
-	if after != before {
+	if changesHooks {
 		return f.learnShape(after)
 	}
 	return nil
@@ -427,6 +430,7 @@ func (f *Fence) Restore(serving []netip.Addr) error {
 	}
 	f.exposed = setOf(serving)
 	f.setAddresses(content)
+	f.leaveFirstLayout()
 	if err := f.learnShape(p); err != nil {
 		return fmt.Errorf("read the new fence: %w", err)
 	}

@@ -48,7 +48,7 @@ func TestTablesOfFormerReleases(t *testing.T) {
 		check(t, w.commit(func(tx *transaction) { tx.messages = frozen.Parse[[]netlink.Message](t, sample) }))
 		// Adopt looks at the timers last, and those of the sample are not running.
 		if _, err := Adopt(Options{}); !errors.Is(err, ErrShut) {
-			t.Errorf("got %v, want ErrShut. Keep the shape of the tables, or let Adopt convert the former one", err)
+			t.Errorf("got %v, want ErrShut. Keep the shape of the tables, or let Adopt accept the former one", err)
 		}
 	})
 }
@@ -73,7 +73,21 @@ func TestEveryPathDuringAnUpgrade(t *testing.T) {
 
 		f, err := r.adopt(t)
 		check(t, err)
-		check(t, f.Extend(after(waitTimeout)))
+		for _, step := range []func() error{
+			func() error { return f.Guard(vips, nil) },
+			f.Upgrade,
+			func() error { return f.Guard(vips2, nil) },
+		} {
+			check(t, step())
+			check(t, f.Extend(after(waitTimeout)))
+			check(t, f.Verify())
+		}
+		f.Detach()
+		f, err = r.adopt(t)
+		check(t, err)
+		if f.hasFirstLayout {
+			t.Error("the tables were not converted")
+		}
 		if !established.request() || !established.reply() || droppedBy(t) != 0 {
 			t.Error("the upgrade has interrupted the holder")
 		}

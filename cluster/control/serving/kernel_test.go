@@ -40,6 +40,7 @@ func (f *fakeFence) Open(int64) error {
 
 func (f *fakeFence) Extend(int64) error           { return nil }
 func (f *fakeFence) Shut() error                  { return f.shutErr }
+func (f *fakeFence) Upgrade() error               { return nil }
 func (f *fakeFence) Verify() error                { return f.verifyErr }
 func (f *fakeFence) Pass(ips []netip.Addr) error  { return f.set("pass", ips, true, f.holdErr) }
 func (f *fakeFence) Block(ips []netip.Addr) error { return f.set("block", ips, false, f.blockErr) }

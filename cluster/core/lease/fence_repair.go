@@ -19,6 +19,13 @@ func (f *Fence) Verify() {
 	}
 }
 
+// Upgrade converts a fence that was adopted from an earlier release. If that fails, Restore replaces it.
+func (f *Fence) Upgrade() {
+	if err := f.options.Kernel.Upgrade(); err != nil {
+		f.markBroken(err)
+	}
+}
+
 func (f *Fence) markBroken(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -178,6 +178,7 @@ func (f *fakeFence) Close() error {
 
 func (f *fakeFence) Passing() []netip.Addr { return slices.Collect(maps.Keys(f.held)) }
 func (f *fakeFence) Guarded() []netip.Addr { return f.guarded }
+func (f *fakeFence) Upgrade() error        { return nil }
 func (f *fakeFence) Verify() error         { return f.err }
 func (f *fakeFence) Detach()               {}
 

@@ -23,6 +23,7 @@ func (noFence) Guarded() []netip.Addr             { return nil }
 func (noFence) Passing() []netip.Addr             { return nil }
 func (noFence) Detach()                           {}
 func (noFence) Counters() (fence.Counters, error) { return fence.Counters{}, nil }
+func (noFence) Upgrade() error                    { return nil }
 func (noFence) Verify() error                     { return nil }
 func (noFence) Restore([]netip.Addr) error        { return nil }
 func (noFence) Close() error                      { return nil }

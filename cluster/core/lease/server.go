@@ -75,6 +75,7 @@ type Server struct {
 
 	fenceMu       loop.Mutex // guards the following fields; held during transactions
 	stopped       bool       // Run has returned
+	isUpgraded    bool       // the fence has the rules of this release
 	guard         *guard
 	refreshes     int            // since the fence was last verified
 	unfencedSince uptime.Instant // since when restoring the fence has failed
@@ -226,6 +227,10 @@ func (s *Server) prepareFence() bool {
 // updateGuard lets the guard follow the specification, and tells the peers when it is complete. The caller holds fenceMu.
 func (s *Server) updateGuard() {
 	view := s.options.Replica.View()
+	if !s.isUpgraded && view.Version >= state.CheapFenceVersion {
+		s.isUpgraded = true
+		s.options.Host.Gate.Fence.Upgrade()
+	}
 	if !s.guard.update(view, s.options.Self.EntryIn(view) != nil, s.OnHost()) {
 		return
 	}

@@ -15,6 +15,9 @@ import (
 // testdata/fields.txt.
 const CommandVersion = 5
 
+// CheapFenceVersion is the command version from which every release can adopt a fence whose rules depend on the addresses.
+const CheapFenceVersion = 5
+
 // RevisionsVersion is the command version from which a cluster keeps earlier specifications and describes their changes.
 const RevisionsVersion = 2
 

@@ -236,6 +236,8 @@ func (f *processFence) Passing() (held []netip.Addr) {
 func (*processFence) Counters() (fence.Counters, error) { return fence.Counters{}, nil }
 
 // Verify implements platform.Fence.
+func (*processFence) Upgrade() error { return nil }
+
 func (f *processFence) Verify() error { return f.change(func(*table) error { return nil }) }
 
 // Restore implements platform.Fence.
