@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// packet is the first packet of a connection or request from a peer, or a reset that this host sends.
+// packet is the first packet of a connection or request from a peer, or a part of the exchange that resets a client.
 type packet struct {
 	what     string
 	protocol byte
@@ -18,7 +18,7 @@ type packet struct {
 	link     *net.Interface // through which it passes; nil: unknown
 
 	isReset    bool   // it belongs to an established connection, but has no socket
-	sourcePort uint16 // of a reset; 0: unknown
+	sourcePort uint16 // 0: unknown, as for port
 }
 
 // checkFirewall evaluates the nftables ruleset, which includes the rules of iptables-nft, to see whether it drops
@@ -81,6 +81,12 @@ func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
 			"and with --zone if the interface is not in the default zone", richSource, richMatch, perPeer)
 	case usesUFW && p.port != 0:
 		return fmt.Sprintf("ufw allow from PEER to any port %d%s", p.port, perPeer)
+	case belongsToIptables(c):
+		ports := fmt.Sprintf("-p %s --dport %d", protocol, p.port)
+		if p.port == 0 {
+			ports = "-p vrrp"
+		}
+		return fmt.Sprintf("%s -s PEER %s -j ACCEPT%s, and add the rules to the firewall's configuration", insertCommand(c), ports, perPeer)
 	}
 	return fmt.Sprintf("%s %s saddr PEER %s accept%s, and add the rules to the firewall's configuration, such as /etc/nftables.conf",
 		insertCommand(c), ipKeyword(p.ipv6), match, perPeer)
@@ -90,8 +96,16 @@ func nameOf(c *nftables.Chain) string {
 	return fmt.Sprintf("chain %s of table %s", c.Name, c.Table.Name)
 }
 
+// belongsToIptables reports whether a base chain is one of iptables-nft, which refuses a table with rules that nft has written.
+func belongsToIptables(c *nftables.Chain) bool {
+	return c.Table.Family != nftables.TableFamilyINet && (c.Name == "INPUT" || c.Name == "OUTPUT")
+}
+
 // insertCommand returns the beginning of a command that puts a rule first in a chain.
 func insertCommand(c *nftables.Chain) string {
+	if belongsToIptables(c) {
+		return fmt.Sprintf("%stables -t %s -I %s", ipKeyword(c.Table.Family == nftables.TableFamilyIPv6), c.Table.Name, c.Name)
+	}
 	families := map[nftables.TableFamily]string{
 		nftables.TableFamilyIPv4: "ip",
 		nftables.TableFamilyIPv6: "ip6",

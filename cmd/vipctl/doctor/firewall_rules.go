@@ -104,9 +104,17 @@ func (r ruleset) match(exprs []expr.Any, p packet) (result expr.Verdict, certain
 		case *expr.Cmp:
 			value := registers[e.Register]
 			switch {
-			case value == nil || (e.Op != expr.CmpOpEq && e.Op != expr.CmpOpNeq):
+			case value == nil:
 				certain = false
-			case bytes.HasPrefix(value, e.Data) != (e.Op == expr.CmpOpEq): // An interface name may be a prefix.
+			case !holds(value, e.Op, e.Data):
+				return none, certain
+			}
+		case *expr.Range:
+			value := registers[e.Register]
+			switch {
+			case value == nil:
+				certain = false
+			case (holds(value, expr.CmpOpGte, e.FromData) && holds(value, expr.CmpOpLte, e.ToData)) != (e.Op == expr.CmpOpEq):
 				return none, certain
 			}
 		case *expr.Lookup:
@@ -137,6 +145,15 @@ func (r ruleset) match(exprs []expr.Any, p packet) (result expr.Verdict, certain
 		}
 	}
 	return none, certain
+}
+
+// holds compares a value as the kernel does. data may be shorter, as for the beginning of an interface's name.
+func holds(value []byte, op expr.CmpOp, data []byte) bool {
+	order := bytes.Compare(value[:min(len(value), len(data))], data)
+	return map[expr.CmpOp]bool{
+		expr.CmpOpEq: order == 0, expr.CmpOpNeq: order != 0,
+		expr.CmpOpLt: order < 0, expr.CmpOpLte: order <= 0, expr.CmpOpGt: order > 0, expr.CmpOpGte: order >= 0,
+	}[op]
 }
 
 // decodeVerdict decodes the value of a verdict map: the netlink attributes NFTA_VERDICT_CODE and NFTA_VERDICT_CHAIN,
@@ -212,9 +229,6 @@ func (p packet) load(e expr.Any, registers map[uint32][]byte) {
 		registers[e.DestRegister] = nil
 		hasPorts := p.protocol == unix.IPPROTO_TCP || p.protocol == unix.IPPROTO_UDP
 		port := map[uint32]uint16{0: p.sourcePort, 2: p.port}[e.Offset]
-		if p.isReset && e.Offset == 2 {
-			port = unusedPort // Clients have ports that no rule names.
-		}
 		if e.Base == expr.PayloadBaseTransportHeader && e.Len == 2 && hasPorts && port != 0 {
 			registers[e.DestRegister] = binary.BigEndian.AppendUint16(nil, port)
 		}

@@ -33,12 +33,15 @@ func TestRulesThatDropResets(t *testing.T) {
 	}
 	const redirect = "; nft 'table ip n { chain c { type nat hook prerouting priority -100; tcp dport 80 redirect to 8080; }; }'"
 	for command, wantFinding := range map[string]bool{
-		output("ct state established accept"):                 false,
-		output("ct state established accept") + redirect:      false,
-		output("tcp sport 8080 accept"):                       false,
-		output("tcp sport 8080 accept") + redirect:            true,
-		output("meta skuid 33 accept; tcp dport 7957 accept"): true,
+		output("ct state established accept"):                      false,
+		output("ct state established accept") + redirect:           false,
+		output("tcp sport 8080 accept"):                            false,
+		output("tcp sport 8080 accept") + redirect:                 true,
+		output("meta skuid 33 accept; tcp dport 7956-7957 accept"): true,
 
+		"iptables-nft -P OUTPUT DROP; iptables-nft -A OUTPUT -p tcp --dport 7956:7957 -j ACCEPT":           true,
+		"iptables-nft -P INPUT DROP; iptables-nft -A INPUT -p tcp --dport 8080 -j ACCEPT":                  false,
+		"iptables-nft -P INPUT DROP; iptables-nft -A INPUT -p tcp --dport 8080 -j ACCEPT" + redirect:       true,
 		"iptables-nft -P OUTPUT DROP; iptables-nft -A OUTPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT": false,
 		"iptables-nft -P OUTPUT DROP; iptables-nft -A OUTPUT -m owner --uid-owner 33 -j ACCEPT":            true,
 	} {
@@ -49,7 +52,7 @@ func TestRulesThatDropResets(t *testing.T) {
 		}
 		for _, finding := range found {
 			remedy, _, _ := strings.Cut(finding.Remedy, ", and")
-			run(remedy)
+			run(strings.Replace(remedy, "iptables", "iptables-nft", 1) + "; iptables-nft -S")
 			if left := h.checkResets(t.Context()); len(left) > 0 {
 				t.Errorf("after %s and %s: found %v", command, remedy, left)
 			}

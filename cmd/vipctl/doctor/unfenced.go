@@ -153,7 +153,8 @@ func divertedAddresses(virtual []virtualIP) (found []Finding) {
 			if rule.Table == unix.RT_TABLE_LOCAL {
 				break
 			}
-			if rule.Table == unix.RT_TABLE_UNSPEC || !covers(rule.Dst) { // The rule for VRFs names no table.
+			// The rule for VRFs names no table, and one with a source alone selects the uplink for a local address.
+			if rule.Table == unix.RT_TABLE_UNSPEC || !covers(rule.Dst) || (rule.Src != nil && rule.Dst == nil && rule.Mark == 0) {
 				continue
 			}
 			routes, _ := netlink.RouteListFiltered(family, &netlink.Route{Table: rule.Table}, netlink.RT_FILTER_TABLE)

@@ -43,6 +43,7 @@ func TestUnfencedPaths(t *testing.T) {
 		{"nft flush ruleset; ip -6 neighbour add proxy 2001:db8::10 dev lo", "proxies neighbour discovery for 2001:db8::10"},
 		{"ip -6 neighbour delete proxy 2001:db8::10 dev lo; " + addProxy, ""},
 		{"ip rule add pref 20 lookup local; ip rule delete pref 0", "routing rule 10 can send the packets of 192.0.2.10"},
+		{"ip rule delete pref 10; ip rule add pref 10 from 172.17.0.1 lookup 7", ""},
 		{"ip rule delete pref 10; ip address add 192.0.2.11/32 dev lo", "its machine has the virtual IP 192.0.2.11"},
 		{"ip address flush dev lo; tc qdisc add dev pod root handle fffe: pfifo", ""},
 		{"tc qdisc replace dev pod root handle 7800: pfifo", "the qdisc pfifo on pod uses the handle 7800:"},
