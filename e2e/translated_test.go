@@ -42,7 +42,15 @@ func TestClientsOfPublishedPortsFollowTheAddress(t *testing.T) {
 
 	w.step("web moves to %s", second)
 	waiting := s.waitingClient(s.Lab.Client, web4)
+	var inside net.Conn
+	s.Must(first.Host.Do(func() (err error) {
+		dialer := net.Dialer{KeepAlive: -1, LocalAddr: &net.TCPAddr{IP: first.Host.IPv4.Addr().AsSlice()}}
+		inside, err = dialer.DialContext(s.Wait(), "tcp", netip.AddrPortFrom(web4, databasePort).String())
+		return err
+	}))
+	defer inside.Close()
 	s.move("web", second)
+	s.expectRead("a client on the old holder", inside, 2*time.Second, syscall.ECONNRESET)
 	s.expectRead("after a move, a client", waiting, 2*time.Second, syscall.ECONNRESET)
 	s.expectStreams(collectors[second], first.Name, second.Name)
 

@@ -36,7 +36,8 @@ const (
 )
 
 const (
-	flowsPerBurst = 200
+	flowsPerBurst     = 200
+	deletionsPerBurst = 50
 	// maxFilteredDumps is the number of addresses up to which it is faster to let the kernel search its table for each.
 	maxFilteredDumps = 4
 )
@@ -153,6 +154,30 @@ func (f flow) deleteRequest() *nl.NetlinkRequest {
 		}
 	}
 	return request
+}
+
+// deleteFlows sends the results of deleteRequest, and returns the number of flows that still existed.
+func deleteFlows(ctx context.Context, requests []*nl.NetlinkRequest) (count int, err error) {
+	if len(requests) == 0 {
+		return 0, nil
+	}
+	conntrack, err := openSession(unix.NETLINK_NETFILTER)
+	if err != nil {
+		return 0, fmt.Errorf("open a conntrack socket: %w", err)
+	}
+	defer conntrack.close()
+	pace := pacer{perBurst: deletionsPerBurst}
+	for _, request := range requests {
+		if err := conntrack.execute(request); err == nil {
+			count++
+		} else if !errors.Is(err, unix.ENOENT) { // The entry may have expired.
+			return count, fmt.Errorf("delete a conntrack entry: %w", err)
+		}
+		if err := pace.step(ctx); err != nil {
+			return count, err
+		}
+	}
+	return count, nil
 }
 
 // admitRequest creates the entry of an established TCP connection without NAT, unless the connection has one. The entry accepts any

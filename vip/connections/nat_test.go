@@ -15,6 +15,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 
+	"vipd/e2e/poll"
 	"vipd/vip/internal/nstest"
 )
 
@@ -82,8 +83,12 @@ func (l *natLab) listen(port int) {
 
 // forgetFlows leaves the host's conntrack like that of a new holder, which tracks only its own connections.
 func (l *natLab) forgetFlows() {
+	if !usesConntrack() {
+		return
+	}
 	l.must(netlink.ConntrackTableFlush(netlink.ConntrackTable))
 	l.sendFromClient(netip.AddrPortFrom(l.virtual, 9), "")
+	poll.Until(l, "the datagram has arrived", usesConntrack)
 }
 
 func (l *natLab) sendFromClient(to netip.AddrPort, text string) (conn *net.UDPConn) {
@@ -120,10 +125,19 @@ func (l *natLab) tickleTwice(list List, clients ...net.Conn) (wasFirstEnough boo
 // kill closes a socket without a word to its peer.
 func (l *natLab) kill(conn net.Conn) {
 	const tcpRepair = 19
+	local := conn.LocalAddr().(*net.TCPAddr).AddrPort()
 	raw, err := conn.(*net.TCPConn).SyscallConn()
 	l.must(err)
 	l.must(raw.Control(func(fd uintptr) { l.must(syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpRepair, 1)) }))
 	l.must(conn.Close())
+	// A process that another test is starting can keep the socket open for a moment.
+	poll.Until(l, "the socket is closed", func() bool {
+		isOpen := false
+		find := func() { l.must(eachSocket(l.Context(), []netip.Addr{local.Addr().Unmap()}, func(socket) { isOpen = true })) }
+		find()
+		l.onBackend(find)
+		return !isOpen
+	})
 }
 
 var (

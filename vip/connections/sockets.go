@@ -20,12 +20,9 @@ const (
 	abortsPerBurst  = 50
 )
 
-// Abort closes the TCP sockets whose local end is one of the addresses, like `ss --kill`, and returns their number. The local
+// closeSockets closes the TCP sockets whose local end is one of the addresses, like `ss --kill`, and returns their number. The local
 // program gets ECONNABORTED. Listening sockets are not affected.
-//
-// Listing the sockets takes time, in which an address may return to the host. Abort therefore calls isGone for each
-// socket after it has listed them, and spares those for which it returns false.
-func Abort(ctx context.Context, addresses []netip.Addr, isGone func(netip.Addr) bool) (int, error) {
+func closeSockets(ctx context.Context, addresses []netip.Addr, isGone func(netip.Addr) bool) (int, error) {
 	var sockets []socket
 	if err := eachSocket(ctx, addresses, func(s socket) { sockets = append(sockets, s) }); err != nil {
 		return 0, err

@@ -2,8 +2,6 @@ package connections
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -12,8 +10,6 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 )
-
-const deletionsPerBurst = 50
 
 // Stale says which of the UDP streams to an address have a conntrack entry that no longer applies.
 type Stale uint8
@@ -44,26 +40,10 @@ func ForgetStreams(ctx context.Context, stale map[netip.Addr]Stale) (count int, 
 			requests = append(requests, f.deleteRequest())
 		}
 	})
-	if err != nil || len(requests) == 0 {
+	if err != nil {
 		return 0, err
 	}
-	conntrack, err := openSession(unix.NETLINK_NETFILTER)
-	if err != nil {
-		return 0, fmt.Errorf("open a conntrack socket: %w", err)
-	}
-	defer conntrack.close()
-	pace := pacer{perBurst: deletionsPerBurst}
-	for _, request := range requests {
-		if err := conntrack.execute(request); err == nil {
-			count++
-		} else if !errors.Is(err, unix.ENOENT) { // The entry may have expired.
-			return count, fmt.Errorf("delete a conntrack entry: %w", err)
-		}
-		if err := pace.step(ctx); err != nil {
-			return count, err
-		}
-	}
-	return count, nil
+	return deleteFlows(ctx, requests)
 }
 
 // awaitLocalRoutes waits for the IPv6 addresses that the host has just got. Until then, a NAT rule for local addresses would not match.

@@ -26,7 +26,9 @@ type streams struct {
 	opts Options
 	wake chan struct{}
 
-	onHost map[netip.Addr]bool // nil before the first state; only the reconciler's goroutine uses it
+	// onHost says of each address on the host whether its group resets connections. It is nil before the first state, and only the
+	// reconciler's goroutine uses it.
+	onHost map[netip.Addr]bool
 
 	mu      sync.Mutex
 	pending map[netip.Addr]connections.Stale
@@ -38,39 +40,38 @@ func newStreams(opts Options) *streams {
 
 // follow notes which addresses have arrived or left, and does not block. wasInterrupted says that some were missing in between.
 func (s *streams) follow(view *state.State, onHost []vip.Address, wasInterrupted bool) {
-	now := make(map[netip.Addr]bool, len(onHost))
-	for _, a := range onHost {
-		now[a.Prefix.Addr()] = true
+	if s.onHost == nil && len(view.Groups) == 0 {
+		return
 	}
 	before := s.onHost
 	if before == nil {
-		if len(view.Groups) == 0 {
-			return
-		}
-		// The previous process may have died while it served any of them.
 		before = map[netip.Addr]bool{}
 		for _, g := range view.Groups {
-			for _, a := range g.Addresses {
-				before[a.Prefix.Addr()] = true
+			for _, ip := range g.IPs() {
+				before[ip] = true // The previous process may have died while it served the address.
 			}
 		}
 	}
-	s.onHost = now
+	resets := func(ip netip.Addr) bool {
+		g := view.GroupOf(ip)
+		return g.ResetsConnections() || (g == nil && before[ip])
+	}
 
 	stale := map[netip.Addr]connections.Stale{}
-	for ip, was := range before {
-		if g := view.GroupOf(ip); was && !now[ip] && (g == nil || g.ResetsConnections()) {
-			stale[ip] = connections.AllStreams
-		}
-	}
-	for ip := range now {
-		if before[ip] && !wasInterrupted {
+	s.onHost = make(map[netip.Addr]bool, len(onHost))
+	for _, ip := range vip.IPs(onHost) {
+		s.onHost[ip] = resets(ip)
+		if _, stays := before[ip]; !s.onHost[ip] || (stays && !wasInterrupted) {
 			continue
 		}
-		if g := view.GroupOf(ip); g.ResetsConnections() && g.Prepare != nil {
+		stale[ip] = connections.Untranslated
+		if g := view.GroupOf(ip); g != nil && g.Prepare != nil {
 			stale[ip] = connections.Unanswered
-		} else if g.ResetsConnections() {
-			stale[ip] = connections.Untranslated
+		}
+	}
+	for ip := range before {
+		if _, stays := s.onHost[ip]; !stays && resets(ip) {
+			stale[ip] = connections.AllStreams
 		}
 	}
 	if len(stale) > 0 {
