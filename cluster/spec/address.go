@@ -83,6 +83,7 @@ func preferredLft(p netip.Prefix) string {
 
 // parseScope parses an address scope as ip(8) does. It returns "" for the default scope, global.
 func parseScope(text string) (any, error) {
+	text = strings.ToLower(text)
 	number, err := strconv.ParseUint(text, 10, 8)
 	isNumber := err == nil && number < 255
 	isName := text == "site" || text == "link" || text == "host"

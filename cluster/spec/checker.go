@@ -31,9 +31,9 @@ func (c *checker) once(key, what, remedy string) {
 
 // check validates s and adds all problems to doc.
 func check(s *Spec, doc *Document) {
-	if len(s.Groups) > maxGroups {
+	if len(s.Groups) > MaxGroups {
 		doc.Add("groups", fmt.Sprintf("there are %d groups", len(s.Groups)),
-			fmt.Sprintf("use at most %d; addresses that move together can share a group", maxGroups))
+			fmt.Sprintf("use at most %d; addresses that move together can share a group", MaxGroups))
 		return
 	}
 	if len(s.Checks) > maxChecks {
@@ -55,8 +55,8 @@ func check(s *Spec, doc *Document) {
 	for i := range s.Groups {
 		c.group(doc.Item("groups", i, s.Groups[i].Name), &s.Groups[i])
 	}
-	if c.addresses > maxAddresses {
-		doc.Add("groups", fmt.Sprintf("there are %d addresses", c.addresses), fmt.Sprintf("use at most %d", maxAddresses))
+	if c.addresses > MaxAddresses {
+		doc.Add("groups", fmt.Sprintf("there are %d addresses", c.addresses), fmt.Sprintf("use at most %d", MaxAddresses))
 	}
 	if len(s.Checks)+c.services > maxChecks {
 		doc.Add("groups", fmt.Sprintf("there are %d checks and %d services", len(s.Checks), c.services),
@@ -204,6 +204,9 @@ func (c *checker) routesAndRules(path string, g *state.Group) {
 	for i, r := range g.Routes {
 		key := fmt.Sprintf("%s.routes[%d]", path, i)
 		c.doc.AddError(key, r.Validate())
+		if len(r.Hops) > maxHops && c.doc.Has(key) { // Earlier releases have stored more, which must remain valid.
+			c.doc.Add(key, fmt.Sprintf("the route has %d next hops", len(r.Hops)), fmt.Sprintf("use at most %d", maxHops))
+		}
 		for _, h := range r.Hops {
 			if h.Interface != "" {
 				c.doc.AddError(key, InterfaceName.Check(h.Interface))

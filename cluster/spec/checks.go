@@ -100,6 +100,9 @@ func (c *checker) script(key string, s *state.ScriptCheck) {
 	if len(s.Args) > maxArgs {
 		c.doc.Add(key+".args", fmt.Sprintf("there are %d arguments", len(s.Args)), fmt.Sprintf("use at most %d", maxArgs))
 	}
+	if i := slices.IndexFunc(s.Args, func(arg string) bool { return len(arg) > maxArgBytes }); i >= 0 {
+		c.doc.Add(key+".args", fmt.Sprintf("an argument has %d bytes", len(s.Args[i])), fmt.Sprintf("use at most %d", maxArgBytes))
+	}
 	if slices.Contains(s.Args, NotShown) {
 		c.doc.Add(key+".args", "they were redacted", "fill them in, or run `vipctl get` as a user with write access")
 	}

@@ -17,7 +17,7 @@ import (
 // Keys are the fields' yaml tags, or else their json tags. A field whose key is absent gets its default, or is left
 // unchanged. Supported types are structs, slices, maps with string keys, pointers, strings, bools, integers, durations,
 // IP addresses and implementations of encoding.TextUnmarshaler. A struct whose first field is tagged `yaml:",alone"`
-// may be written as just that field's value.
+// may be written as just that field's value, and a list of one scalar as that scalar.
 func (r Rules) Decode(file string, data []byte, v any) *Document {
 	d := &Document{file: file, lines: map[string]int{}}
 	if root := d.parse(data); root != nil {
@@ -65,7 +65,8 @@ func (d *decoder) charge(n *yaml.Node) bool {
 		d.elementsUsed += len(n.Content)
 	}
 	if d.exhausted() {
-		d.doc.Add("", "the file is too large once its aliases are expanded", "use fewer values or aliases")
+		d.doc.Add("", fmt.Sprintf("the file has more than %d list elements, %d values or %d bytes", maxListElements, maxValues, MaxFileSize),
+			"use fewer; an alias counts each time that it is used")
 	}
 	return !d.exhausted()
 }
@@ -90,7 +91,9 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, line int, v reflect.Val
 	if parse == nil {
 		parse = parserOf(v.Type())
 	}
-	switch {
+	switch err := checkCharacters(n); {
+	case err != nil:
+		d.doc.AddError(path, err)
 	case n.Style&yaml.TaggedStyle != 0:
 		d.doc.Add(path, "has the tag "+n.Tag, "remove the tag")
 	case isScalar && n.Tag == "!!null":
@@ -107,12 +110,13 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, line int, v reflect.Val
 	case isScalar && bound.TakesOne && v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		d.decodeValue(n, path, line, v.Index(0))
+	case isScalar && v.Kind() == reflect.Slice && isListOfOne(n, v.Type().Elem()):
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		d.decodeValue(n, path+"[0]", line, v.Index(0))
 	case isScalar && hasShortForm(v.Type()):
 		d.decodeValue(n, path, line, v.Field(0))
 	case parse != nil && !isMapping(v.Type()):
 		d.doc.Add(path, describe(n)+" is not allowed here", "write a single value")
-	case isScalar && v.Kind() == reflect.String && bound.OneOf != nil:
-		v.SetString(n.Value) // The choice may look like a number, such as 0.
 	default:
 		d.decodeKind(n, path, v)
 	}
@@ -121,21 +125,20 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, line int, v reflect.Val
 // kind describes the YAML form of a Go kind, and the error message if the input has another form.
 type kind struct {
 	node         yaml.Kind
-	tag          string
 	name, remedy string
 }
 
 var (
-	mappingKind = kind{yaml.MappingNode, "", "a mapping", "write it as `key: value`"}
-	numberKind  = kind{yaml.ScalarNode, "!!int", "an integer", "write decimal digits"}
+	mappingKind = kind{yaml.MappingNode, "a mapping", "write it as `key: value`"}
+	numberKind  = kind{yaml.ScalarNode, "an integer", "write decimal digits"}
 	yamlKinds   = map[reflect.Kind]kind{
 		reflect.Struct: mappingKind,
 		reflect.Map:    mappingKind,
 		reflect.Slice: {
-			yaml.SequenceNode, "", "a list", "begin each element with `- ` on a line of its own, or write [a, b]",
+			yaml.SequenceNode, "a list", "begin each element with `- ` on a line of its own, or write [a, b]",
 		},
-		reflect.String: {yaml.ScalarNode, "!!str", "a string", "write a single value"},
-		reflect.Bool:   {yaml.ScalarNode, "!!bool", "true or false", "write true or false"},
+		reflect.String: {yaml.ScalarNode, "a string", "write a single value"},
+		reflect.Bool:   {yaml.ScalarNode, "true or false", "write true or false"},
 		reflect.Int:    numberKind,
 		reflect.Uint8:  numberKind,
 		reflect.Uint64: numberKind,
@@ -145,18 +148,11 @@ var (
 // decodeKind reads n into v according to the Go kind of v.
 func (d *decoder) decodeKind(n *yaml.Node, path string, v reflect.Value) {
 	want, known := yamlKinds[v.Kind()]
-	hasWrongTag := n.Kind == yaml.ScalarNode && n.Tag != want.tag
 	switch {
 	case !known:
 		panic(fmt.Sprintf("spec: %s has the unsupported type %s", path, v.Type()))
-	case n.Kind != want.node || hasWrongTag:
-		remedy := want.remedy
-		if v.Kind() == reflect.String && n.Kind == yaml.ScalarNode {
-			remedy = fmt.Sprintf("put it in quotes: %q", Short(n.Value))
-		} else if v.Kind() == reflect.Struct {
-			remedy += "; known keys: " + strings.Join(fieldNames(v.Type()), ", ")
-		}
-		d.doc.Add(path, fmt.Sprintf("%s is not %s", describe(n), want.name), remedy)
+	case n.Kind != want.node:
+		d.doc.AddError(path, mismatch(n, v))
 	case v.Kind() == reflect.Struct:
 		d.decodeStruct(n, path, v)
 	case v.Kind() == reflect.Map:
@@ -175,9 +171,7 @@ func (d *decoder) decodeKind(n *yaml.Node, path string, v reflect.Value) {
 			d.decode(item, fmt.Sprintf("%s[%d]", path, i), item.Line, v.Index(i))
 		}
 	default:
-		if err := n.Decode(v.Addr().Interface()); err != nil {
-			d.doc.Add(path, n.Value+" is out of range", d.rules[ruleOf(path)].remedy())
-		}
+		d.doc.AddError(path, setScalar(n, d.rules[ruleOf(path)], v))
 	}
 }
 
@@ -214,6 +208,9 @@ func (d *decoder) pairs(n *yaml.Node, path string, f func(key, value *yaml.Node)
 		switch {
 		case key.Kind != yaml.ScalarNode || key.Tag == "!!null":
 			d.doc.Add(path, "a key is not a string", "write `key: value`")
+		case checkCharacters(key) != nil:
+			d.doc.lines[JoinKeys(path, key.Value)] = key.Line
+			d.doc.AddError(JoinKeys(path, key.Value), checkCharacters(key))
 		case isDuplicate:
 			d.doc.lines[JoinKeys(path, key.Value)] = key.Line
 			d.doc.Add(JoinKeys(path, key.Value), fmt.Sprintf("is also on line %d", first), "keep one of them")

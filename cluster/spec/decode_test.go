@@ -102,22 +102,15 @@ func TestDecodeRejects(t *testing.T) {
 			"f:2: <<: unknown key: merge keys are not supported; write the keys out",
 		},
 
-		{"string is a number", "name: 12\n", "f:1: name: `12` is not a string: put it in quotes: \"12\""},
-		{"string is a boolean", "name: true\n", "f:1: name: `true` is not a string: put it in quotes: \"true\""},
-		{
-			"string is a date", "name: 2026-01-02\n",
-			"f:1: name: `2026-01-02` is not a string: put it in quotes: \"2026-01-02\"",
-		},
 		{"string is a list", "name: [a]\n", "f:1: name: a list is not a string: write a single value"},
 		{"string is absent", "name:\n", "f:1: name: has no value: give it one or remove the line"},
 		{"number is a string", "port: http\n", "f:1: port: `http` is not an integer: write decimal digits"},
 		{"number too large", "port: 99999999999999999999\n",
-			"f:1: port: `99999999999999999999` is not an integer: write decimal digits"},
-		{"boolean is a string", "enabled: on\n", "f:1: enabled: `on` is not true or false: write true or false"},
-		{"boolean in quotes", "enabled: \"true\"\n", "f:1: enabled: \"true\" is not true or false: write true or false"},
+			"f:1: port: 99999999999999999999 is out of range"},
+		{"boolean is a string", "enabled: maybe\n", "f:1: enabled: `maybe` is not true or false: write true or false"},
 		{"optional number", "limit: x\n", "f:1: limit: `x` is not an integer: write decimal digits"},
-		{"list is a string", "tags: a\n",
-			"f:1: tags: `a` is not a list: begin each element with `- ` on a line of its own, or write [a, b]"},
+		{"list is a string", "tags: a b\n",
+			"f:1: tags: `a b` is not a list: begin each element with `- ` on a line of its own, or write [a, b]"},
 		{"element is absent", "tags:\n- a\n-\n", "f:3: tags[1]: has no value: give it one or remove the line"},
 		{"map is a list", "weights:\n- a\n", "f:1: weights: a list is not a mapping: write it as `key: value`"},
 		{
@@ -141,7 +134,7 @@ func TestDecodeRejects(t *testing.T) {
 		{"unknown anchor", "name: *a\n", "f:1: invalid YAML: unknown anchor 'a' referenced"},
 		{"two documents", "name: a\n---\nname: b\n",
 			"f:2: a second document begins here: remove the `---` line, or put the rest into a file of its own"},
-		{"not UTF-8", "port: 1\nname: \xff\n", "f: this is not UTF-8 text: save the file as UTF-8"},
+		{"not UTF-8", "port: 1\nname: \xff\n", "f:2: name: this is not UTF-8 text: save the file as UTF-8"},
 		{"zero bytes", "port: 1\nname: \x00\n", "f:1: invalid YAML: control characters are not allowed"},
 		{"cyclic alias", "tags: &t [*t]\n", "f:1: tags[0]: a list is not a string: write a single value"},
 	}
@@ -169,7 +162,7 @@ func TestDecodeBounds(t *testing.T) {
 	tests := []struct{ name, in, want string }{
 		{
 			"aliases", bomb.String(),
-			"f:1: the file is too large once its aliases are expanded: use fewer values or aliases",
+			"f:1: the file has more than 100000 list elements, 500000 values or 4194304 bytes: use fewer; an alias counts each time that it is used",
 		},
 		{"size", strings.Repeat("#", MaxFileSize+1), "f: the file has 4194305 bytes: keep it within 4194304"},
 		{"depth", "tags: " + strings.Repeat("[", 100_000), "f:1: invalid YAML: exceeded max depth of 10000"},
@@ -187,7 +180,7 @@ func TestDecodeBounds(t *testing.T) {
 
 func TestProblemsAreBounded(t *testing.T) {
 	var v server
-	err := Rules(nil).Decode("f", []byte("tags:\n"+strings.Repeat("- 1\n", maxProblems+5)), &v).Err()
+	err := Rules(nil).Decode("f", []byte("tags:\n"+strings.Repeat("- []\n", maxProblems+5)), &v).Err()
 	var problems Errors
 	if !errors.As(err, &problems) || len(problems) != maxProblems {
 		t.Fatalf("%d problems", len(problems))
@@ -196,8 +189,8 @@ func TestProblemsAreBounded(t *testing.T) {
 
 func TestProblemHasPosition(t *testing.T) {
 	var v server
-	err := Rules(nil).Decode("f", []byte("port: 1\nlog: {level: 7}\n"), &v).Err()
-	want := Errors{{File: "f", Line: 2, Key: "log.level", Text: "`7` is not a string", Remedy: `put it in quotes: "7"`}}
+	err := Rules(nil).Decode("f", []byte("port: 1\nlog: {level: [7]}\n"), &v).Err()
+	want := Errors{{File: "f", Line: 2, Key: "log.level", Text: "a list is not a string", Remedy: "write a single value"}}
 	if diff := cmp.Diff(error(want), err); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -14,7 +14,7 @@ const MaxFileSize = 4 << 20
 // limits are checked before anything is allocated. They leave room for a specification with the maximum number of
 // groups and addresses.
 const (
-	maxListLength   = 4 * maxAddresses // elements of one list; Validate names the limit for a list that is a little too long
+	maxListLength   = 4 * MaxAddresses // elements of one list; Validate names the limit for a list that is a little too long
 	maxListElements = 100_000          // elements of all lists together
 	maxValues       = 500_000          // list elements and mapping entries together
 	maxYAMLEntries  = 250_000          // see countYAMLEntries
@@ -114,7 +114,7 @@ func endOfJSONString(data []byte, start int) int {
 //
 // The YAML parser has no size limit and builds its whole tree at once. Every entry needs an indicator, however, so
 // counting those bounds the tree. Indicators in comments and strings are counted too, which errs on the safe side.
-func countYAMLEntries(data []byte) int {
+func countYAMLEntries(data string) int {
 	entries := 0
 	for i, c := range data {
 		switch c {

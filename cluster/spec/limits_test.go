@@ -63,9 +63,9 @@ func TestCheckJSONSize(t *testing.T) {
 func TestLargestSpecificationFitsLimits(t *testing.T) {
 	var text strings.Builder
 	text.WriteString("checks: [{name: c, process: nginx}]\ngroups:\n")
-	for i := range maxGroups {
+	for i := range MaxGroups {
 		fmt.Fprintf(&text, "- name: g%d\n  checks: [c]\n  priorities: {a: 1, b: 2, c: 3}\n  addresses:\n", i)
-		for j := range maxAddresses / maxGroups {
+		for j := range MaxAddresses / MaxGroups {
 			fmt.Fprintf(&text, "  - {address: 10.%d.%d.%d/24, interface: eth0}\n", i>>8, i&255, j+1)
 		}
 	}

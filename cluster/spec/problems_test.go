@@ -24,13 +24,13 @@ func TestAddPointsAtTheNearestKey(t *testing.T) {
 // An unparsable value or a misspelled key causes one error, not several.
 func TestAddDropsConsequentProblems(t *testing.T) {
 	var v server
-	d := Rules(nil).Decode("f", []byte("port: x\ntags: [1, a]\nnme: a\n"), &v)
+	d := Rules(nil).Decode("f", []byte("port: x\ntags: [[], a]\nnme: a\n"), &v)
 	for _, key := range []string{"port", "port.low", "tags", "tags[0]", "name"} {
 		d.Add(key, "follows", "")
 	}
 	d.Add("tags[1]", "does not follow", "")
 	want := "f:1: port: `x` is not an integer: write decimal digits\n" +
-		"f:2: tags[0]: `1` is not a string: put it in quotes: \"1\"\n" +
+		"f:2: tags[0]: a list is not a string: write a single value\n" +
 		"f:2: tags[1]: does not follow\n" +
 		"f:3: nme: unknown key: did you mean `name`? known keys: " +
 		"name, port, enabled, timeout, limit, tags, weights, links, log"

@@ -27,7 +27,7 @@ type Bound struct {
 	Default any
 	// Printed is a value that is printed even if it is the default, because that default depends on distant keys.
 	Printed string
-	// TakesOne lets a single value stand for a list of one.
+	// TakesOne says that a single value is the usual form of a list, so that the JSON Schema and error messages know it.
 	TakesOne bool
 	// Parse overrides the type's parser. It may return a Problem to supply a remedy.
 	Parse func(text string) (any, error)

@@ -18,11 +18,13 @@ const (
 
 // Limits of a specification.
 const (
-	maxGroups    = 1000 // this and maxAddresses are the largest sizes that the benchmark runs
-	maxAddresses = 4000
+	MaxGroups    = 1000 // this and MaxAddresses are the largest sizes that the benchmark runs
+	MaxAddresses = 4000
 	maxLabel     = 15  // IFNAMSIZ without the terminating NUL
 	maxChecks    = 128 // keeps a node's check results within one datagram
 	maxArgs      = 64
+	maxArgBytes  = 128<<10 - 1 // of one argument; Linux runs no program with a longer one
+	maxHops      = 8
 	maxRoutes    = 1024 // routes and rules of all groups together
 )
 

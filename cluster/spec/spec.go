@@ -1,8 +1,8 @@
 // Package spec parses, validates, formats and compares the cluster specification: the YAML file of `vipctl apply` and
 // `vipctl get`, which lists the groups of virtual IPs and their health checks. It also defines the [Backup] format.
 //
-// [Rules.Decode] is a strict YAML decoder that the node file uses as well. Every key must be known and unique, and
-// every value must have the right type. All problems are reported at once, each with its line, key and remedy.
+// [Rules.Decode] is a YAML decoder that the node file uses as well. Every key must be known and unique, and every
+// value must have one possible meaning. All problems are reported at once, each with its line, key and remedy.
 package spec
 
 import (

@@ -1,50 +1,50 @@
 package spec
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 )
 
-// parse returns the root node of the file's only document. It returns nil if the file is empty or has a problem.
-func (d *Document) parse(data []byte) *yaml.Node {
-	switch {
-	case len(data) > MaxFileSize:
+// parse returns the root node of the file's only document that is not blank. It returns nil if the file is empty or has a problem.
+func (d *Document) parse(data []byte) (root *yaml.Node) {
+	if len(data) > MaxFileSize {
 		d.Add("", fmt.Sprintf("the file has %d bytes", len(data)), fmt.Sprintf("keep it within %d", MaxFileSize))
 		return nil
-	case countYAMLEntries(data) > maxYAMLEntries:
+	}
+	text, err := DecodeText(data)
+	switch {
+	case err != nil:
+		d.AddError("", err)
+		return nil
+	case countYAMLEntries(text) > maxYAMLEntries:
 		d.Add("", fmt.Sprintf("the file has more than %d entries", maxYAMLEntries), "use fewer values")
 		return nil
-	case !utf8.Valid(data):
-		d.Add("", "this is not UTF-8 text", "save the file as UTF-8")
-		return nil
 	}
-	parser := yaml.NewDecoder(bytes.NewReader(data))
-	var first, second yaml.Node
-	err := parser.Decode(&first)
-	if err == nil {
-		err = parser.Decode(&second)
+	for parser := yaml.NewDecoder(strings.NewReader(text)); ; {
+		var document yaml.Node
+		switch err := parser.Decode(&document); {
+		case errors.Is(err, io.EOF):
+			return root
+		case err != nil:
+			d.addSyntaxError(text, err)
+			return nil
+		case isBlank(&document):
+		case root != nil:
+			d.lines[""] = document.Line
+			d.Add("", "a second document begins here", "remove the `---` line, or put the rest into a file of its own")
+			return nil
+		default:
+			root = document.Content[0]
+		}
 	}
-	switch {
-	case err == nil:
-		d.lines[""] = second.Line
-		d.Add("", "a second document begins here", "remove the `---` line, or put the rest into a file of its own")
-		return nil
-	case !errors.Is(err, io.EOF):
-		d.addSyntaxError(data, err)
-		return nil
-	case isBlank(&first):
-		return nil
-	}
-	return first.Content[0]
 }
 
-// isBlank reports whether a document is absent or consists only of `---`.
+// isBlank reports whether a document consists only of `---`.
 func isBlank(doc *yaml.Node) bool {
 	if len(doc.Content) == 0 {
 		return true
@@ -53,22 +53,28 @@ func isBlank(doc *yaml.Node) bool {
 	return root.Kind == yaml.ScalarNode && root.Tag == "!!null" && root.Value == ""
 }
 
-// addSyntaxError reports an error from the YAML parser. The most common cause is a tab, which may be far above the line
-// that the parser names, so a tab is reported in preference.
-func (d *Document) addSyntaxError(data []byte, err error) {
+// addSyntaxError reports an error from the YAML parser. The most common cause is a character that looks like a space. It may be far
+// above the line that the parser names, so it is reported in preference.
+func (d *Document) addSyntaxError(text string, err error) {
 	i := 0
-	for line := range strings.Lines(string(data)) {
+	for line := range strings.Lines(text) {
 		i++
+		var tab error
 		if strings.HasPrefix(strings.TrimLeft(line, " "), "\t") && strings.TrimSpace(line) != "" {
+			tab = Problem{Text: "a tab indents this line", Remedy: "indent with spaces"}
+		}
+		beforeComment, _, _ := strings.Cut(line, "#")
+		if cause := cmp.Or(tab, checkVisible(beforeComment)); cause != nil {
 			d.lines[""] = i
-			d.Add("", "a tab indents this line", "indent with spaces")
+			d.AddError("", cause)
+			return
 		}
 	}
 	line := 1
-	text := strings.TrimPrefix(err.Error(), "yaml: ")
-	if _, scanErr := fmt.Sscanf(text, "line %d: ", &line); scanErr == nil {
-		_, text, _ = strings.Cut(text, ": ")
+	message := strings.TrimPrefix(err.Error(), "yaml: ")
+	if _, scanErr := fmt.Sscanf(message, "line %d: ", &line); scanErr == nil {
+		_, message, _ = strings.Cut(message, ": ")
 	}
 	d.lines[""] = line
-	d.Add("", "invalid YAML", text)
+	d.Add("", "invalid YAML", message)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -55,8 +56,16 @@ func parsePrefix(text string) (any, error) {
 // Duration formats a time.Duration as it is written in a configuration file.
 type Duration time.Duration
 
+// ParseDuration is like [time.ParseDuration], but ignores spaces and the case of the units.
+func ParseDuration(text string) (time.Duration, error) {
+	return time.ParseDuration(strings.ToLower(unitSpace.ReplaceAllString(text, "$1")))
+}
+
+// unitSpace matches a unit and the spaces around it. A space between two digits is a mistake.
+var unitSpace = regexp.MustCompile(` *(\pL+) *`)
+
 func parseDuration(text string) (any, error) {
-	value, err := time.ParseDuration(text)
+	value, err := ParseDuration(text)
 	if _, numberErr := strconv.ParseFloat(text, 64); err != nil && numberErr == nil {
 		return nil, Problem{
 			Text: Short(text) + " has no unit", Remedy: fmt.Sprintf("write %[1]ss or %[1]sms", Short(text)),

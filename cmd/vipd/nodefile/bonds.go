@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
 	"vipd/bond"
@@ -16,12 +17,15 @@ var (
 	seconds = inUnits(time.Second, "5s, 1m, or 5 for seconds")
 )
 
+// bondChoice reads a choice of the bonding driver, all of which are in lower case. Package bond validates it.
+var bondChoice = spec.Bound{Parse: func(text string) (any, error) { return strings.ToLower(text), nil }}
+
 func inUnits(unit time.Duration, example string) spec.Bound {
 	return spec.Bound{Parse: func(text string) (any, error) {
 		if n, err := strconv.Atoi(text); err == nil {
 			return n, nil
 		}
-		d, err := time.ParseDuration(text)
+		d, err := spec.ParseDuration(text)
 		remedy := "write it as " + example
 		switch {
 		case err != nil:

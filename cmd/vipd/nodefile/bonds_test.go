@@ -86,8 +86,8 @@ func TestInvalidBonds(t *testing.T) {
 				"use one of balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb",
 		},
 		{
-			"invalid mode causes no follow-up errors", head + "mode: 4\n  lacp_rate: fast",
-			"f:4: bonds[0].mode: `4` is not a string: put it in quotes: \"4\"",
+			"invalid mode causes no follow-up errors", head + "mode: [4]\n  lacp_rate: fast",
+			"f:4: bonds[0].mode: a list is not allowed here: write a single value",
 		},
 		{
 			"option of another mode", head + "mode: active-backup\n  lacp_rate: fast",

@@ -79,7 +79,6 @@ func TestParseRejectsInvalidFiles(t *testing.T) {
 			"f:1: node: \"node_1\" is not a node name: " +
 				"use at most 63 letters, digits, `-` and `.`, as in node1 or db-2.example",
 		},
-		{"node is a number", "node: 1", "f:1: node: `1` is not a string: put it in quotes: \"1\""},
 		{"node without a name", "node:", "f:1: node: has no value: give it one or remove the line"},
 		{
 			"listen with a port", "listen: 10.0.0.1:7956",
@@ -173,10 +172,6 @@ func TestParseRejectsInvalidFiles(t *testing.T) {
 				"write it in octal and in quotes, as \"0660\"",
 		},
 		{
-			"socket_mode without quotes", "socket_mode: 0660",
-			"f:1: socket_mode: `0660` is not a string: put it in quotes: \"0660\"",
-		},
-		{
 			"socket_mode that excludes the owner", "socket_mode: \"0060\"",
 			"f:1: socket_mode: \"0060\" is not a mode that lets the owner read and write: " +
 				"write it in octal and in quotes, as \"0660\"",
@@ -207,8 +202,8 @@ func TestParseRejectsInvalidFiles(t *testing.T) {
 		{"fence", "fence: iptables", "f:1: fence: iptables is not a valid choice: write one of nftables, none"},
 		{"fence is off", "fence: false", "f:1: fence: false is not a valid choice: write one of nftables, none"},
 		{
-			"log level", "log:\n  level: INFO",
-			"f:2: log.level: INFO is not a valid choice: write one of debug, info, warn, error",
+			"log level", "log:\n  level: loud",
+			"f:2: log.level: loud is not a valid choice: write one of debug, info, warn, error",
 		},
 		{
 			"log format", "log: {format: logfmt}",

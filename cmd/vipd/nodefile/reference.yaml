@@ -48,7 +48,7 @@ socket: /run/vipd/vipd.sock
 # group: run `usermod -aG GROUP vipd` first. Default: the daemon's group.
 #socket_group: adm
 
-# The mode of the socket, in octal and in quotes. Opening the socket requires write permission. The owner must have read
+# The mode of the socket, in octal. Opening the socket requires write permission. The owner must have read
 # and write permission.
 socket_mode: "0660"
 
@@ -72,7 +72,7 @@ witness: false
 fence: nftables
 
 # Whether the daemon uses real-time scheduling (SCHED_RR), so that a busy host does not delay lease renewals. This
-# requires CAP_SYS_NICE. Without it, the daemon logs a warning and uses normal scheduling.
+# requires CAP_SYS_NICE. Without it, the daemon logs a warning and uses normal scheduling. A witness ignores this key.
 realtime: true
 
 # Forms a cluster automatically, for machine images and cloud-init. Use the same section on all hosts. Without it, the

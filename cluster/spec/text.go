@@ -1,0 +1,51 @@
+package spec
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+
+	encodings "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// DecodeText returns the text of a file, which is UTF-8 unless it begins with the byte order mark of UTF-16. A byte that is not valid
+// becomes U+FFFD, so that a comment in another encoding does no harm.
+func DecodeText(data []byte) (string, error) {
+	text, _, err := transform.Bytes(encodings.BOMOverride(encodings.UTF8.NewDecoder()), data)
+	return string(text), err
+}
+
+// characterNames has the invisible characters that web pages and chats are most likely to add.
+var characterNames = map[rune]string{
+	'\u00a0': "a no-break space", '\u00ad': "a soft hyphen", '\u200b': "a zero-width space", '\u3000': "an ideographic space",
+	'\ufeff': "a byte order mark",
+}
+
+// IsInvisible reports whether c is a non-ASCII space or a formatting character.
+func IsInvisible(c rune) bool {
+	return c > unicode.MaxASCII && (unicode.IsSpace(c) || unicode.Is(unicode.Cf, c))
+}
+
+// checkVisible returns a Problem that names the first invisible character of a text, if there is one.
+func checkVisible(text string) error {
+	for _, c := range text {
+		if !IsInvisible(c) {
+			continue
+		}
+		name, isKnown := characterNames[c]
+		if !isKnown {
+			name = "an invisible character"
+		}
+		return Problem{Text: fmt.Sprintf("the line contains %s (%U)", name, c), Remedy: "retype it; it was probably pasted from a web page"}
+	}
+	return nil
+}
+
+// checkDecoded returns a Problem if [DecodeText] has replaced a part of a text.
+func checkDecoded(text string) error {
+	if strings.ContainsRune(text, unicode.ReplacementChar) {
+		return Problem{Text: "this is not UTF-8 text", Remedy: "save the file as UTF-8"}
+	}
+	return nil
+}
