@@ -69,10 +69,11 @@ func (t table) settings(prefix string) {
 // reader interprets one node's configuration.
 type reader struct {
 	problems
-	node   string // empty if the file applies to every node
-	lines  []line
-	blocks []string // the blocks that enclose the current line
-	report Report
+	node     string // empty if the file applies to every node
+	lines    []line
+	included map[string]line // see expander
+	blocks   []string        // the blocks that enclose the current line
+	report   Report
 
 	globals   globals
 	instances []*instance
@@ -92,7 +93,7 @@ type reader struct {
 // read reads a configuration with its includes. The error is of type spec.Errors if keepalived would reject the
 // configuration or drop an instance.
 func read(s Source) (*reader, error) {
-	e := expander{id: s.ID, variables: map[string]string{"_INSTANCE": s.ID, "_HASH": "#", "_BANG": "!"}}
+	e := expander{id: s.ID, variables: map[string]string{"_INSTANCE": s.ID, "_HASH": "#", "_BANG": "!"}, included: map[string]line{}}
 	if err := e.file(s.File, 0); err != nil {
 		return nil, err
 	}
@@ -101,6 +102,7 @@ func read(s Source) (*reader, error) {
 		problems: e.problems,
 		node:     s.Node,
 		lines:    e.lines,
+		included: e.included,
 		globals:  globals{version: vrrp.V2, strict: new(false), checksumV2: new(false)},
 	}
 	if len(r.rejected) == 0 {

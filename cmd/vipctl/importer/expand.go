@@ -1,14 +1,12 @@
 package importer
 
 import (
-	"bytes"
 	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"vipd/cluster/spec"
 )
@@ -27,7 +25,8 @@ type expander struct {
 	id        string            // matched against @ conditions
 	variables map[string]string // a value may have several lines
 	lines     []line
-	work      int // input processed so far; see maxWork
+	included  map[string]line // the line that includes each file
+	work      int             // input processed so far; see maxWork
 	problems
 
 	elsewhere []line // the first line for each of the other hosts
@@ -37,7 +36,7 @@ type expander struct {
 // Limits on the expansion of a configuration, far above what real ones need.
 const (
 	maxDepth = 64      // nesting of includes and variables
-	maxWork  = 4 << 20 // bytes of text, plus lineCost for each line
+	maxWork  = 8 << 20 // bytes of text, plus lineCost for each line
 	lineCost = 32
 )
 
@@ -55,34 +54,52 @@ var (
 	continued = regexp.MustCompile(`(?s)^(?:@\S+\s+)?\$[A-Za-z_]\w*=.*\\$`)
 )
 
+// errTooMuch is the error once maxWork is exceeded.
+var errTooMuch = fmt.Errorf("%w: import reads about %d MiB or %d lines, including all includes and the values of variables",
+	spec.ErrTooLarge, maxWork>>20/2, maxWork/lineCost/2)
+
 // file reads a file and what it includes.
 func (e *expander) file(name string, depth int) error {
-	text, err := spec.ReadFile(name, maxWork)
+	data, err := spec.ReadFile(name, maxWork)
 	if err != nil {
 		return err // The error names the file.
 	}
+	text, err := spec.DecodeText(data)
 	// Charge for the whole file now, so that nested includes cannot hold many large files in memory.
-	e.work += len(text) + lineCost*bytes.Count(text, []byte("\n"))
+	e.work += len(text) + lineCost*strings.Count(text, "\n")
 	if e.work > maxWork {
-		return fmt.Errorf("read %s: %w: the variables or includes expand endlessly", name, spec.ErrTooLarge)
+		err = errTooMuch
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", name, err)
 	}
 	outer := e.variables["_PWD"]
 	e.variables["_PWD"] = filepath.Dir(name)
-	lines := strings.Split(string(text), "\n")
-	for i := 0; i < len(lines) && len(e.rejected) == 0; i++ {
-		l := line{file: name, number: i + 1, text: uncomment(lines[i])}
-		for i+1 < len(lines) && continued.MatchString(l.text) {
-			i++
-			more := uncomment(lines[i])
-			if more == "" && strings.TrimRight(lines[i], "\r") != "" {
-				continue // An empty line ends the definition, but a comment line does not.
-			}
-			l.text = strings.TrimSuffix(l.text, `\`) + "\n" + more
-		}
-		e.line(l, depth)
+	lines := strings.Split(text, "\n")
+	for i := 0; i < len(lines) && len(e.rejected) == 0; {
+		logical, count := joinContinued(lines[i:])
+		e.line(line{file: name, number: i + 1, text: logical}, depth)
+		i += count
 	}
 	e.variables["_PWD"] = outer
 	return nil
+}
+
+// joinContinued returns the first line without its comment, and the number of lines that it takes. A backslash continues the
+// definition of a variable.
+func joinContinued(lines []string) (text string, count int) {
+	parts := []string{uncomment(lines[0])}
+	isContinued := continued.MatchString(parts[0])
+	for count = 1; isContinued && count < len(lines); count++ {
+		more := uncomment(lines[count])
+		if more == "" && strings.TrimRight(lines[count], "\r") != "" {
+			continue // An empty line ends the definition, but a comment line does not.
+		}
+		parts[len(parts)-1] = strings.TrimSuffix(parts[len(parts)-1], `\`)
+		parts = append(parts, more)
+		isContinued = strings.HasSuffix(more, `\`)
+	}
+	return strings.Join(parts, "\n"), count
 }
 
 // uncomment trims a line and removes its comment, which starts at # or ! outside double quotes. A backslash does not
@@ -110,14 +127,20 @@ func uncomment(s string) string {
 // line expands one line in keepalived's order: condition, definition, variables, include.
 func (e *expander) line(l line, depth int) {
 	e.work += len(l.text) + lineCost
-	if depth > maxDepth || e.work > maxWork {
+	if depth > maxDepth {
 		e.reject(l, "the variables or includes expand endlessly")
+	} else if e.work > maxWork {
+		e.reject(l, "%v", errTooMuch)
 	}
 	if l.text == "" || len(e.rejected) > 0 {
 		return
 	}
 	isControl := func(c rune) bool { return unicode.IsControl(c) && c != '\t' && c != '\n' }
-	if !utf8.ValidString(l.text) || strings.ContainsFunc(l.text, isControl) {
+	if i := strings.IndexFunc(l.text, isControl); i >= 0 {
+		e.reject(l, "the line contains the control character %+q", []rune(l.text[i:])[0])
+		return
+	}
+	if strings.ContainsRune(l.text, unicode.ReplacementChar) {
 		e.reject(l, "the line is not valid UTF-8 text")
 		return
 	}
@@ -224,15 +247,11 @@ func (e *expander) include(l line, pattern string, depth int) {
 		if len(e.rejected) > 0 {
 			return
 		}
+		e.included[name] = l
 		if err := e.file(name, depth); err != nil {
 			e.reject(l, "include: %v", err)
 		}
 	}
-}
-
-// isInvisible reports whether c is a non-ASCII space or a formatting character.
-func isInvisible(c rune) bool {
-	return c > unicode.MaxASCII && (unicode.IsSpace(c) || unicode.Is(unicode.Cf, c))
 }
 
 // split adds a line, with each brace outside double quotes as a line of its own.
@@ -243,7 +262,7 @@ func (e *expander) split(l line) {
 	if strings.ContainsAny(text, "“”") {
 		e.warn(l, "%s: “ and ” are ordinary characters to keepalived; write \" for a quote", redact(text))
 	}
-	if strings.ContainsFunc(text, isInvisible) {
+	if strings.ContainsFunc(text, spec.IsInvisible) {
 		e.hint(l, "the line contains a non-ASCII space or an invisible character, "+
 			"probably pasted from a web page; retype it")
 	}

@@ -74,7 +74,7 @@ type Draft struct {
 // Import reads files as keepalived would. Either every source names its node, or there is a single source without one.
 // If a file cannot be converted, the error is of type spec.Errors.
 func Import(sources ...Source) (Result, error) {
-	var m merger
+	m := merger{includedBy: map[string]line{}}
 	for _, s := range sources {
 		if slices.Contains(m.nodes, s.Node) {
 			return Result{}, fmt.Errorf("there are two files for node %s", s.Node)

@@ -23,6 +23,8 @@ type merger struct {
 	checks []*check
 	report Report
 	rest   []File
+	// includedBy has the last line that has included each file.
+	includedBy map[string]line
 	// scriptUsers has the script_user of each node, in the order of nodes. It is "" for keepalived's default.
 	scriptUsers []string
 }
@@ -38,6 +40,7 @@ type group struct {
 // add merges one node's configuration. Settings that VRRP peers can see must be identical on all nodes. Other
 // differences are resolved with a warning.
 func (m *merger) add(r *reader) {
+	m.warnOfSharedIncludes(r)
 	found := m.match(r.instances)
 	for _, in := range r.instances {
 		g := found[in]
@@ -55,6 +58,8 @@ func (m *merger) add(r *reader) {
 	for _, k := range r.checks {
 		switch {
 		case k.omitted || m.checkOf(k) != nil:
+		case k.hasLostUse:
+			k.omit(Unsupported, "only an instance that is not imported tracks it")
 		case k.isTracked:
 			k.omit(NotNeeded, "keepalived ignores every reference to it")
 		default:
@@ -69,6 +74,18 @@ func (m *merger) add(r *reader) {
 	m.scriptUsers = append(m.scriptUsers, r.globals.scriptUser)
 	if r.rest != "" {
 		m.rest = append(m.rest, File{Node: r.node, Text: r.rest})
+	}
+}
+
+// warnOfSharedIncludes warns if the main files of two nodes include the same file. On their own hosts they would find two files.
+func (m *merger) warnOfSharedIncludes(r *reader) {
+	for _, name := range slices.Sorted(maps.Keys(r.included)) {
+		l := r.included[name]
+		if other, isShared := m.includedBy[name]; isShared && other.file != l.file {
+			m.warn(l, "%s includes the same file, %s, so both nodes get its settings; if their hosts have different ones, "+
+				"copy each host's files to a directory of its own and change the include lines", other.file, name)
+		}
+		m.includedBy[name] = l
 	}
 }
 

@@ -2,7 +2,6 @@ package importer
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -79,15 +78,20 @@ func (r *reader) command(d *directive) (command, user []string, ok bool) {
 		r.reject(d.line, "%s: the command is empty, or a quote is not closed", d.line.text)
 		return nil, nil, false
 	}
-	if i := slices.IndexFunc(command, shellOperator.MatchString); i > 0 {
+	// A command that is no program is run by a shell after all, like that of keepalived's own sample.
+	if syntax := shellSyntax.FindString(quotedText.ReplaceAllString(line[1], "_")); syntax != "" && !strings.HasPrefix(line[1], "<") {
 		r.warn(d.line, "keepalived uses no shell, so it passes %s as an argument to %s; "+
-			"write a script for the whole command", command[i], command[0])
+			"write a script for the whole command", strings.TrimSpace(syntax), command[0])
 	}
 	return command, line[2:], true
 }
 
-// shellOperator matches shell operators and redirections.
-var shellOperator = regexp.MustCompile(`^(?:\|\|?|&&?|;|[12&]?>.*)$`)
+var (
+	// shellSyntax matches operators, redirections and substitutions. An & within a word is more likely part of a URL.
+	shellSyntax = regexp.MustCompile(`\|\|?|&&|[12&]?>\S*|&(?:\s|$)|[;<` + "`" + `]|\$[({\w]\S*`)
+	// quotedText matches text to which a shell would give no meaning, or that is passed to a shell.
+	quotedText = regexp.MustCompile(`\\.|'[^']*'|"[^"]*"`)
+)
 
 // redact hides passwords and keys, which reports and errors must not repeat.
 func redact(text string) string {

@@ -63,11 +63,36 @@ func (m *merger) scripts() (files []File) {
 var stopping = regexp.MustCompile(`\b(?:stop|kill|killall|pkill)\b.*\bkeepalived(?:[^/\w]|$)` +
 	`|\bkeepalived(?:\.service)?\b[^/].*\b(?:stop|kill)\b`)
 
+// needingKeepalived matches a command that looks for keepalived's process or unit, or reads a file that only keepalived writes.
+var needingKeepalived = regexp.MustCompile(`\b(?:killall(?: -q)* -(?:0|s ?0)|pkill -0|pidof|pgrep|ps|grep|is-active|status)\b.*` +
+	`(?:^|[^/\w-])keepalived(?:\.service)?(?:[^/\w.-]|$)|\bservice keepalived status|\b(?:keepalived|vrrp)\.(?:pid|data|stats|json)\b`)
+
+// warnIfNeedsKeepalived warns about a check that cannot work once keepalived has stopped.
+func (p *problems) warnIfNeedsKeepalived(c *check) {
+	const text = "the check %s depends on keepalived itself, and changes its result when keepalived is stopped; remove that test"
+	isProcess := c.kind == "process" && filepath.Base(c.command[0]) == "keepalived"
+	if isProcess || needingKeepalived.MatchString(strings.Join(c.command, " ")) {
+		p.warn(c.target.line, text, c.name)
+	}
+	if c.kind == "script" {
+		for _, l := range linesMatching(c.command, needingKeepalived) {
+			p.warn(l, text, c.name)
+		}
+	}
+}
+
 const useACheck = "if that is meant to cause a failover, add a check to the group"
 
 // warnIfStopsKeepalived warns about a script that stops keepalived. That is a common way to cause a failover, and under
-// vipd it moves nothing. Only scripts that exist on the local host can be examined.
+// vipd it moves nothing.
 func (p *problems) warnIfStopsKeepalived(command []string, remedy string) {
+	for _, l := range linesMatching(command, stopping) {
+		p.warn(l, "this stops keepalived, which has no effect on vipd: %s", remedy)
+	}
+}
+
+// linesMatching searches the scripts that a command names. Only those that exist on the local host can be examined.
+func linesMatching(command []string, pattern *regexp.Regexp) (found []line) {
 	for _, path := range command {
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 			continue // Arguments such as /dev/stdout must not be opened.
@@ -77,11 +102,12 @@ func (p *problems) warnIfStopsKeepalived(command []string, remedy string) {
 			continue
 		}
 		for i, s := range strings.Split(string(text), "\n") {
-			if command, _, _ := strings.Cut(s, "#"); stopping.MatchString(command) {
-				p.warn(line{file: path, number: i + 1}, "this stops keepalived, which has no effect on vipd: %s", remedy)
+			if command, _, _ := strings.Cut(s, "#"); pattern.MatchString(command) {
+				found = append(found, line{file: path, number: i + 1})
 			}
 		}
 	}
+	return found
 }
 
 // warnOfServerHooks warns about the load balancer's scripts for a failed server. Many database pairs rely on such a script to
@@ -110,10 +136,14 @@ var decidesFailover = regexp.MustCompile(`track|vrrp_script|bfd|linkbeat|interfa
 // warnOfLostFailovers turns each unsupported directive that could change a failover into a warning, unless its line has
 // one already. The report lists them too, but among hundreds of lines.
 func (m *merger) warnOfLostFailovers(report Report) {
+	hasWarning := map[line]bool{}
+	for _, w := range m.warnings {
+		hasWarning[line{file: w.File, number: w.Line}] = true
+	}
 	for _, e := range report {
-		hasWarning := slices.ContainsFunc(m.warnings, func(w spec.Problem) bool { return w.File == e.File && w.Line == e.Line })
-		if e.Verdict == Unsupported && decidesFailover.MatchString(e.Directive) && !hasWarning {
-			m.warn(line{file: e.File, number: e.Line}, "%s is not imported, which can change a failover: %s", e.Directive, e.Text)
+		if at := (line{file: e.File, number: e.Line}); e.Verdict == Unsupported && decidesFailover.MatchString(e.Directive) && !hasWarning[at] {
+			hasWarning[at] = true
+			m.warn(at, "%s is not imported, which can change a failover: %s", e.Directive, e.Text)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 func linesOf(t *testing.T, files map[string]string) (lines []string, rejected spec.Errors) {
 	t.Helper()
 	dir := write(t, files)
-	e := expander{id: "main", variables: map[string]string{}}
+	e := expander{id: "main", variables: map[string]string{}, included: map[string]line{}}
 	if err := e.file(dir+"/etc/k.conf", 0); err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestRejectedFiles(t *testing.T) {
 		{"{% if master %}\n" + withInstance(""), "/k.conf:1: {% if master %}: this is a template"},
 		{strings.Replace(withInstance(""), "vrrp_instance", "vrrp_instence", 1),
 			"/k.conf:1: keepalived ignores the unknown keyword vrrp_instence; did you mean `vrrp_instance`?"},
-		{"\ufeff" + withInstance(""), "/k.conf:1: the line contains a non-ASCII space"},
+		{"\u00a0" + withInstance(""), "/k.conf:1: the line contains a non-ASCII space"},
 		{strings.Replace(withInstance(""), "192.0.2.10/24", "@VIP@", 1), "/k.conf:5: @VIP@: this is a template"},
 		{
 			strings.Replace(withInstance(""), "eth0", "{$INTERFACE}", 1),

@@ -181,3 +181,18 @@ func (r *reader) resolve(in *instance, u *use) (t tracked, ok bool) {
 	}
 	return t, true
 }
+
+// warnOfLostChecks warns about the checks of an instance that is not imported. They decide its state, and so that of its sync group.
+func (r *reader) warnOfLostChecks(in *instance) {
+	uses := in.tracked
+	if in.sync != nil && !slices.ContainsFunc(in.sync.members, func(m *instance) bool { return len(m.advertised) > 0 }) {
+		uses = slices.Concat(uses, in.sync.tracked)
+	}
+	for _, u := range uses {
+		if c := r.checkOf(u.kind, u.name()); c != nil {
+			c.hasLostUse = true
+		}
+		r.warn(u.line, "vrrp_instance %s is not imported, so its tracking of %s is lost; "+
+			"add the check to the groups that should move when it fails", in.name, u.name())
+	}
+}

@@ -242,14 +242,15 @@ func (in *instance) lineOf(ip netip.Addr) *directive {
 // finishAddresses sets the group's addresses. Those that keepalived does not advertise are excluded here, too.
 func (in *instance) finishAddresses() {
 	g := &in.group
+	listed := map[netip.Addr]state.Address{}
 	for i, a := range append(in.advertised, in.excluded...) {
 		excluded := i >= len(in.advertised)
 		a.Interface = cmp.Or(a.Interface, g.Interface)
-		isSame := func(other state.Address) bool { return other.Prefix.Addr() == a.Prefix.Addr() }
-		if first := slices.IndexFunc(g.Addresses, isSame); first >= 0 {
-			in.reportDuplicate(a, g.Addresses[first], excluded)
+		if first, isDuplicate := listed[a.Prefix.Addr()]; isDuplicate {
+			in.reportDuplicate(a, first, excluded)
 			continue
 		}
+		listed[a.Prefix.Addr()] = a.Address
 		suffix, hasPrefix := strings.CutPrefix(a.Label, a.Interface)
 		labelFits := hasPrefix && (suffix == "" || suffix[0] == ':')
 		movesToVirtualMAC := g.VRRP.VirtualMAC && a.Interface == g.Interface

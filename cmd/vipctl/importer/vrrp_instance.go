@@ -160,6 +160,11 @@ func (r *reader) beginInstance(d *directive) {
 
 // endInstance adds the instance unless its name is taken, in which case keepalived uses the first definition.
 func (r *reader) endInstance(d *directive) {
+	if len(r.instances) == spec.MaxGroups {
+		r.reject(d.line, "the file has more than %d instances, which is the limit of a specification", spec.MaxGroups)
+		r.lines = nil
+		return
+	}
 	for _, other := range r.instances {
 		if other.name == r.instance.name {
 			r.duplicate(d, other.directive)
@@ -182,6 +187,13 @@ func (r *reader) duplicate(d, first *directive) {
 
 // finish resolves everything that depends on the whole configuration.
 func (r *reader) finish() {
+	addresses := 0
+	for _, in := range r.instances {
+		if addresses += len(in.advertised) + len(in.excluded); addresses > spec.MaxAddresses {
+			r.reject(in.line, "the file has more than %d addresses, which is the limit of a specification", spec.MaxAddresses)
+			return
+		}
+	}
 	for _, g := range r.groups {
 		r.finishSyncGroup(g)
 	}
@@ -199,6 +211,7 @@ func (r *reader) finish() {
 	r.instances = slices.DeleteFunc(r.instances, func(in *instance) bool {
 		if len(in.advertised) == 0 {
 			lost = append(lost, in.ignored...)
+			r.warnOfLostChecks(in)
 		}
 		return len(in.advertised) == 0
 	})

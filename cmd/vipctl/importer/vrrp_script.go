@@ -22,6 +22,8 @@ type check struct {
 	omitted bool       // the check cannot be translated or is not needed
 	// isTracked is set if an instance refers to the check, even without effect.
 	isTracked bool
+	// hasLostUse is set if an instance that is not imported refers to the check.
+	hasLostUse bool
 	// weighted is set once a weight has been read.
 	weighted bool
 	node     string
@@ -212,6 +214,9 @@ func (r *reader) endCheck(d *directive) {
 		c.omit(Unsupported, "the path is not absolute; add a check by hand")
 	default:
 		c.state.File = filepath.Clean(c.command[0])
+	}
+	if !c.omitted {
+		r.warnIfNeedsKeepalived(c)
 	}
 }
 
