@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -87,6 +88,9 @@ func witnessStart(address string) (string, error) {
 		"-v vipd:/var/lib/vipd \\\n" +
 		"  -p %[1]d:7956/udp -p %[1]d-%[2]d:7956-7957 -e VIPD_TOKEN=%%s \\\n" +
 		"  vipd --witness --advertise %[3]s"
+	if strings.Contains(address, "[") {
+		address = "'" + address + "'" // A shell takes brackets for a pattern.
+	}
 	return fmt.Sprintf(docker, port, port+1, address), nil
 }
 
@@ -101,6 +105,8 @@ func witnessPort(address string) (port uint64, ok bool) {
 	}
 	port, err := strconv.ParseUint(cmp.Or(portText, "7956"), 10, 16)
 	validPort := err == nil && port > 0 && port < 65535
-	safeForShell := !strings.ContainsAny(host, " '\"$`;&|<>()%")
-	return port, validPort && host != "" && safeForShell
+	return port, validPort && plainHost.MatchString(host)
 }
+
+// plainHost matches the characters of host names and addresses, to which a shell gives no meaning.
+var plainHost = regexp.MustCompile(`^[\w:][\w.:-]*$`)
