@@ -23,7 +23,13 @@ type Counters struct {
 
 	mu         sync.Mutex
 	seen       uint64          // newest event that is counted
+	vectors    map[vector]bool // all that are registered and may have a series for each group or check
 	incomplete map[uint64]bool // counted moves whose downtime is not known yet, by Seq
+}
+
+// vector is a metric with labels, such as a [prometheus.CounterVec].
+type vector interface {
+	DeletePartialMatch(prometheus.Labels) int
 }
 
 // NewCounters returns counters that start at 0.
@@ -52,6 +58,7 @@ func NewCounters() *Counters {
 			Buckets: prometheus.ExponentialBuckets(.0005, 2, 12),
 		}),
 	}
+	c.vectors = map[vector]bool{c.moves: true}
 	// Prometheus sees no increase in a series that begins with its first observation.
 	for _, cause := range []string{"failure", "check", "preempt", "command", "drill", "stop"} {
 		c.downtime.WithLabelValues(cause)
@@ -72,7 +79,31 @@ func (c *Counters) Gather(view *state.State) ([]*dto.MetricFamily, error) {
 		}
 		c.countHistory(view)
 	}
-	return c.registry.Gather()
+	families, err := c.registry.Gather()
+	if err == nil && view != nil && c.forgetDeleted(view, families) {
+		return c.registry.Gather()
+	}
+	return families, err
+}
+
+// forgetDeleted removes the series of groups and checks that view no longer has, and reports whether there were any.
+func (c *Counters) forgetDeleted(view *state.State, families []*dto.MetricFamily) (found bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, family := range families {
+		for _, series := range family.Metric {
+			for _, label := range series.Label {
+				name, value := label.GetName(), label.GetValue()
+				if (name == "group" && view.Groups[value] == nil) || (name == "check" && view.Checks[value] == nil) {
+					found = true
+					for v := range c.vectors {
+						v.DeletePartialMatch(prometheus.Labels{name: value})
+					}
+				}
+			}
+		}
+	}
+	return found
 }
 
 // countHistory counts new events in the cluster's history. It skips those from before the daemon's start, which would

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 
 	"vipd/cluster/core/state"
@@ -87,5 +88,22 @@ func TestInterruptionAfterScrape(t *testing.T) {
 	text, err := countersText(c)
 	if want := `vipd_group_interruption_seconds_count{cause="preempt"} 1`; err != nil || !strings.Contains(text, want) {
 		t.Errorf("%s is missing: %v", want, err)
+	}
+}
+
+func TestSeriesOfDeletedGroupsAndChecksDisappear(t *testing.T) {
+	c := NewCounters()
+	durations := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "duration"}, []string{"check"})
+	c.NewScope().MustRegister(durations)
+	durations.WithLabelValues("old-check").Set(1)
+	durations.WithLabelValues("kept-check").Set(1)
+	for _, groups := range []map[string]*state.Group{{"old-group": {}, "kept-group": {}}, {"kept-group": {}}} {
+		if _, err := c.Gather(&state.State{Groups: groups, Checks: map[string]*state.Check{"kept-check": {}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	text, err := countersText(c)
+	if err != nil || strings.Contains(text, "old-") || !strings.Contains(text, "kept-check") || !strings.Contains(text, "kept-group") {
+		t.Errorf("%v, with the metrics:\n%s", err, text)
 	}
 }
