@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"vipd/cluster/api"
 	"vipd/cluster/control/placement"
@@ -165,6 +166,10 @@ func (h handler) HandOver(ctx context.Context, _ api.HandOverRequest, progress a
 
 // Pause pauses or resumes automatic moves.
 func (h handler) Pause(ctx context.Context, r api.PauseRequest, _ api.Progress) (api.PauseResult, error) {
+	const maxReason = 200 // Every status repeats it.
+	if length := utf8.RuneCountInString(r.Reason); length > maxReason {
+		return api.PauseResult{}, fmt.Errorf("the reason has %d characters; use at most %d", length, maxReason)
+	}
 	// The reason is shown in other users' terminals, where escape sequences would take effect.
 	if strings.ContainsFunc(r.Reason, unicode.IsControl) {
 		return api.PauseResult{}, fmt.Errorf("the reason %q must be one line without control characters", r.Reason)

@@ -106,7 +106,7 @@ func (c *change) createToken(create CreateToken) error {
 		tokens = slices.DeleteFunc(tokens, func(t Token) bool { return t.Validate(c.at) != nil })
 	}
 	if len(tokens) >= maxTokens {
-		return fmt.Errorf("%w token: there are %d valid ones already; see `vipctl token list`", ErrInvalid, len(tokens))
+		return fmt.Errorf("%w request: a cluster can have %d unused tokens; see `vipctl token list`", ErrInvalid, maxTokens)
 	}
 	c.Trust.Tokens = append(tokens, Token{
 		ID:      create.ID,
