@@ -44,10 +44,13 @@ func (c *cluster) servesDuringDrill(node string) bool {
 }
 
 // servedWhileSilent returns for how long a node is known to have served after its last renewal. That is 0 for a real
-// failure. The network of a node in a drill still works, so that node serves until its fence closes.
-func (c *cluster) servedWhileSilent(node string) time.Duration {
-	if !c.State.Drill.Rehearses(node) {
+// failure. The network of a node in a drill still works, so that node serves until its fence closes, or until its unit is killed.
+func (c *cluster) servedWhileSilent(node string, g *state.Group) time.Duration {
+	switch {
+	case !c.State.Drill.Rehearses(node):
 		return 0
+	case g.Service != "":
+		return fenceOpenFor(c.State.Profile) - c.State.Profile.Lease/8
 	}
 	return fenceOpenFor(c.State.Profile)
 }

@@ -113,6 +113,15 @@ func (c *cluster) reportedHolder(g *group) string {
 	}
 	// After the fallback, the assigned node may run a router that is only the backup of another member's.
 	serves := func(node string) bool { return has(node) && c.report(node).Holds[name] != 0 }
+	// A daemon that dies hands over long before its last report has expired. A successor knows better, because it has the grant.
+	if own := c.report(c.Local.Name); g.spec.VRRP == nil && c.Local.Lease > 0 {
+		if own.Holds[name] >= g.assignment.Generation && serves(c.Local.Name) {
+			return c.Local.Name
+		}
+		if own.Scripts[name] == health.Preparing {
+			return ""
+		}
+	}
 	for _, matches := range []func(string) bool{serves, has} {
 		if matches(g.assignment.Holder) {
 			return g.assignment.Holder

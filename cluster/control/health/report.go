@@ -35,7 +35,7 @@ type Report struct {
 	Holds map[string]uint64 `json:"holds,omitempty"`
 	// Released maps each group that the node has just handed over to the time since then.
 	Released map[string]time.Duration `json:"released,omitempty"`
-	// Scripts has the groups that are waiting for something on the node: "prepare", "release", or one of the constants below.
+	// Scripts has the groups that are waiting for something on the node: "release", or one of the constants below.
 	Scripts map[string]string `json:"scripts,omitempty"`
 	// Routers has the node's virtual routers, by group.
 	Routers map[string]RouterStatus `json:"routers,omitempty"`
@@ -156,8 +156,9 @@ type Report struct {
 	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
 }
 
-// What a group can wait for besides a script.
+// What a group can wait for, besides its release script.
 const (
+	Preparing    = "prepare"
 	AwaitingLog  = "log"
 	CheckingUnit = "check" // The unit may be running already.
 	StartingUnit = "start"

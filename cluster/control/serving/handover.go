@@ -16,7 +16,7 @@ type Handover string
 const (
 	NoHandover  Handover = ""
 	AwaitingLog Handover = health.AwaitingLog
-	Preparing   Handover = "prepare"
+	Preparing   Handover = health.Preparing
 	Checking    Handover = health.CheckingUnit
 	Starting    Handover = health.StartingUnit
 	Stopping    Handover = health.StoppingUnit
