@@ -133,7 +133,9 @@ func (l *natLab) kill(conn net.Conn) {
 	// A process that another test is starting can keep the socket open for a moment.
 	poll.Until(l, "the socket is closed", func() bool {
 		isOpen := false
-		find := func() { l.must(eachSocket(l.Context(), []netip.Addr{local.Addr().Unmap()}, func(socket) { isOpen = true })) }
+		find := func() {
+			l.must(eachSocket(l.Context(), []netip.Addr{local.Addr().Unmap()}, func(socket) { isOpen = true }))
+		}
 		find()
 		l.onBackend(find)
 		return !isOpen
