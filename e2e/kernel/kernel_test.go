@@ -54,7 +54,7 @@ func TestLongConnections(t *testing.T) {
 		Package:  "vipd/vip/connections",
 		Pattern:  "^Test(Clients|Connections|Forget|Conntrack)",
 		Args:     []string{"-test.parallel=1"},
-		Modules:  []string{"veth", "nf_tables", "nft_*", "nf_conntrack_netlink"},
+		Modules:  []string{"veth", "nf_tables", "nft_*", "nf_conntrack_netlink", "inet_diag", "tcp_diag"},
 		Programs: []string{"ip", "nft"},
 	})
 }
