@@ -30,7 +30,7 @@ const (
 )
 
 // Bus reads the state of units from systemd, which takes a thirtieth of the time of systemctl. Only root can use it. Its zero value
-// connects when it is first used, and again after systemd has executed itself anew.
+// connects when it is first used, and again after `systemctl daemon-reexec`.
 type Bus struct {
 	connecting singleflight.Group
 	current    *connection // Only a call within connecting uses it.

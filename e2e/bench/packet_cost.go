@@ -17,7 +17,7 @@ const packetRounds = 300
 type packetCost struct {
 	Setting  string `json:"setting"`
 	Workload string `json:"workload"`
-	// Added is the median difference from the first setting in the same round. For that setting, it is the median itself.
+	// Added is the median CPU time that the setting adds to the baseline. The baseline's own entry has its total time instead.
 	Added time.Duration `json:"added_ns"`
 }
 

@@ -38,7 +38,7 @@ const (
 const (
 	flowsPerBurst     = 200
 	deletionsPerBurst = 50
-	// maxFilteredDumps is the number of addresses up to which it is faster to let the kernel search its table for each.
+	// maxFilteredDumps limits the IPv4 addresses that get a filtered dump each. Every dump scans the whole table, so more share one.
 	maxFilteredDumps = 4
 )
 

@@ -16,7 +16,7 @@ import (
 // lastStreamsTimeout is how long a daemon that stops may take to forget the streams of the addresses that it has released.
 const lastStreamsTimeout = time.Second
 
-// streams makes the host's NAT rules apply anew to the UDP streams of an address that has arrived or left.
+// streams deletes the stale conntrack entries of UDP streams when an address arrives or leaves, so that NAT is evaluated again.
 //
 //	when             stale are the streams        because
 //	before prepare   without DNAT                 they began while another host served the address
