@@ -55,7 +55,7 @@ func TestTransitKeepsTheCommonClasses(t *testing.T) {
 
 // A class that looks like a tag must not take a translated packet past the fence.
 func TestNoClassPassesTheFence(t *testing.T) {
-	eachPath(t, servingPaths, func(t *testing.T, r *route) {
+	eachPath(t, pathsToVary(), func(t *testing.T, r *route) {
 		f := r.openHolding(t, Options{})
 		established := r.connect()
 		check(t, f.Shut())

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -131,6 +132,15 @@ func abandon(t *testing.T, f *Fence) {
 func (l *lab) removeVIPs(t *testing.T) {
 	l.ip(t, "address delete 192.0.2.10/32 dev eth0")
 	l.ip(t, "address delete 2001:db8::10/128 dev eth0")
+}
+
+// pathsToVary returns the paths for tests that vary something else. The virtual machine is too slow to repeat all that have run on
+// the host, so it takes one of those and the ones that need its kernel.
+func pathsToVary() []path {
+	if vm.Inside() {
+		return slices.Concat(servingPaths[:1], ipvsPaths)
+	}
+	return servingPaths
 }
 
 // A host without a lease serves nothing on a virtual IP, in either direction and on any path.

@@ -26,7 +26,7 @@ var otherAddresses = [][]netip.Addr{
 }
 
 func TestEveryPathWhileTheSpecificationChanges(t *testing.T) {
-	eachPath(t, servingPaths, func(t *testing.T, r *route) {
+	eachPath(t, pathsToVary(), func(t *testing.T, r *route) {
 		f := r.openHolding(t, Options{})
 		established := r.connect()
 		for _, serves := range []bool{true, false} {

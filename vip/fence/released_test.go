@@ -57,7 +57,7 @@ func TestTablesOfFormerReleases(t *testing.T) {
 func TestEveryPathDuringAnUpgrade(t *testing.T) {
 	sample, err := os.ReadFile("testdata/released/tables-1.json")
 	check(t, err)
-	eachPath(t, servingPaths, func(t *testing.T, r *route) {
+	eachPath(t, pathsToVary(), func(t *testing.T, r *route) {
 		var w writer
 		defer w.close()
 		check(t, w.commit(func(tx *transaction) { tx.messages = frozen.Parse[[]netlink.Message](t, sample) }))
