@@ -37,18 +37,19 @@ func newEvents(files *fileWatch) *events {
 
 func (e *events) notify() { loop.Wake(e.arrived) }
 
-// await returns when an event has arrived or the next run is due, and reports whether that is early.
-func (e *events) await(ctx context.Context, due time.Time) (isEarly bool) {
+// await waits for an event, or until the next run is due. It returns the time of the event, which is zero if there was none.
+func (e *events) await(ctx context.Context, due time.Time) (eventAt time.Time) {
 	timer := time.NewTimer(time.Until(due))
 	defer timer.Stop()
 	select {
 	case <-e.arrived:
+		eventAt = time.Now()
 		loop.Sleep(ctx, min(e.limit.Reserve().Delay(), time.Until(due)))
 	case <-timer.C:
 	case <-ctx.Done():
 	}
 	loop.Woken(e.arrived) // The run that follows covers these too.
-	return time.Now().Before(due)
+	return eventAt
 }
 
 // watchFile makes a change of a file an event. Call it before the file is read.

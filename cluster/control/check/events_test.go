@@ -75,6 +75,24 @@ func TestEndOfAProcessRunsItsCheck(t *testing.T) {
 	awaitStatus("it fails", func(s Status) bool { return s.State == Failing })
 }
 
+// The history takes the start of an outage from the check.
+func TestFailureBeginsWithItsEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
+		defer cancel()
+		c := state.Check{Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1}
+		began := time.Now()
+		const breaksAfter = 600 * time.Millisecond
+		task := taskOf(c, func(context.Context) outcome { return outcome{OK: time.Since(began) < breaksAfter} })
+		time.AfterFunc(breaksAfter, task.events.notify)
+		result := newDebouncer(c, began)
+		task.repeat(ctx, began, func(o outcome) { result.add(time.Now(), o) })
+		if got, want := result.statusAt(time.Now()).FailingFor, time.Since(began)-breaksAfter; got != want {
+			t.Errorf("the check has been failing for %v, want %v", got, want)
+		}
+	})
+}
+
 // However many events there are, they cause few runs, and a check fails only after as many intervals as fall says.
 func TestStormOfEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -17,15 +17,15 @@ func (t *task) repeat(ctx context.Context, due time.Time, record func(outcome)) 
 		t.events.close()
 	}()
 	interval := t.check.Interval
-	for isEarly := false; ctx.Err() == nil; isEarly = t.events.await(ctx, due) {
+	for eventAt := (time.Time{}); ctx.Err() == nil; eventAt = t.events.await(ctx, due) {
 		slot := time.Now()
-		if !isEarly {
+		if !slot.Before(due) {
 			slot, due = due, due.Add(interval)
 		}
 		// record may wait for a peer's retest while that peer waits for one here, so it must not hold up the end of the turn.
 		var recording sync.WaitGroup
 		t.runOnce(ctx, func(o outcome) {
-			o.Slot = slot
+			o.Slot, o.EventAt = slot, eventAt
 			recording.Go(func() { record(o) })
 		})
 		recording.Wait()

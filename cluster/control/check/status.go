@@ -22,8 +22,8 @@ type Status struct {
 	Scope Scope `json:"scope,omitempty"`
 	// Reaches is the virtual IP to which the host name in the check leads, if any.
 	Reaches netip.Addr `json:"reaches,omitzero"`
-	// FailingFor is the time since the start of the last successful run, and 0 unless the check is Failing or Starting.
-	// Unlike Since, it does not depend on synchronized clocks.
+	// FailingFor is the time since the event that announced the failure, or else since the start of the last successful run. It is 0
+	// unless the check is Failing or Starting. Unlike Since, it does not depend on synchronized clocks.
 	FailingFor time.Duration `json:"failing_for,omitempty"`
 	// Holder is the node whose service a service check tests. AsClient is set if that is another node.
 	Holder   string `json:"holder,omitempty"`
@@ -60,8 +60,9 @@ type outcome struct {
 	IsBroken   bool       // see Status
 	Scope      Scope      // set only if the debouncer wouldFail
 	Reaches    netip.Addr // see Status
-	// Began is when the run began. Slot is when it was due, or when its event came.
+	// Began is when the run began. Slot is when it was due, or when an event let it run early.
 	Began, Slot time.Time
+	EventAt     time.Time // zero unless an event has caused the run
 }
 
 func failed(err error) outcome { return outcome{Text: script.OneLine(err.Error())} }
@@ -78,7 +79,7 @@ type debouncer struct {
 	hasPassed  bool
 	streak     int       // consecutive outcomes that contradict State
 	silences   int       // consecutive outcomes with NoResponse
-	passedAt   time.Time // when the last successful run began
+	passedAt   time.Time // when the check was last known to pass
 	startBy    time.Time // failures before this time do not count until the check has passed once
 }
 
@@ -119,6 +120,9 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 		threshold = d.rise
 	case !d.hasRun && now.Before(d.startBy):
 		observed = Starting
+	}
+	if !o.OK && d.State == OK && d.streak == 0 && !o.EventAt.IsZero() {
+		d.passedAt = o.EventAt // An earlier fault would have announced itself earlier.
 	}
 	if d.streak == 0 || o.Slot.Sub(d.countedAt) >= d.interval {
 		d.streak++
