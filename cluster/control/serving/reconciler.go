@@ -352,7 +352,7 @@ func (r *Reconciler) step() (settled bool) {
 		r.suspended = o.suspended
 		r.opts.StatusChanged.Notify()
 	}
-	if r.services.update(cluster, r.Active().Groups, &r.standby) {
+	if r.services.update(cluster, r.Active().Groups, r.units.interrupted(), &r.standby) {
 		r.opts.StatusChanged.Notify()
 	}
 	p := r.planner.plan(o)

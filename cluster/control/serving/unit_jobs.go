@@ -41,6 +41,7 @@ type unitJobs struct {
 	mu      sync.Mutex
 	units   map[string]*unit
 	cancels map[string]context.CancelFunc // of the running jobs
+	waiting map[string]Handover           // the result of the last step
 }
 
 func newUnitJobs(o Options, changed func()) *unitJobs {
@@ -58,6 +59,7 @@ func newUnitJobs(o Options, changed func()) *unitJobs {
 func (j *unitJobs) step(view *state.State, inputOf func(*state.Group) unitInput) (handovers map[string]Handover) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	defer func() { j.waiting = handovers }()
 	j.follow(view)
 	if len(j.units) == 0 {
 		return nil
@@ -194,6 +196,22 @@ func (j *unitJobs) stopUnit(ctx context.Context, name string, in unitInput) erro
 		log.Info("service stopped")
 	}
 	return err
+}
+
+// interrupted returns the groups whose unit has been killed for lack of a lease, or is being stopped or started. Their checks end once
+// the node's report says so, but an event can fail them before that.
+func (j *unitJobs) interrupted() map[string]bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if len(j.units) == 0 {
+		return nil
+	}
+	groups := map[string]bool{}
+	permits := j.permits.Permitted()
+	for name, u := range j.units {
+		groups[u.group] = groups[u.group] || permits[name].HasExpired || j.waiting[u.group] != NoHandover
+	}
+	return groups
 }
 
 // inUse returns the groups whose unit has a permit or is getting one, and the addresses on which those permits rely.

@@ -114,6 +114,21 @@ func TestQuickRestartKillsTheUnit(t *testing.T) {
 	})
 }
 
+// The unit's check notices at once that the unit has been killed, while the fence is still open. The host is not to blame for that.
+func TestKilledUnitHasNotFailed(t *testing.T) {
+	Play(t, withService(serviceNetwork), func(w *World) {
+		a, b := startOnA(w)
+		result, err := drillAt(b)
+		if err != nil || !result.Passed {
+			w.Fail("the drill ends with %+v and the error %v", result, err)
+		}
+		w.Sleep(time.Second)
+		if status := w.statusAt(a); status.Health != api.OK {
+			w.Fail("the status is %v", status.Conditions)
+		}
+	})
+}
+
 func TestUnitOutlastsAChangeOfItsAddresses(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
 		w.judgeOnlySafety()
