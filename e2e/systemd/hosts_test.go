@@ -79,7 +79,8 @@ func (s *scenario) crashHolder() {
 	holder.run("vipctl profile --renew 800ms --lease " + lease.String())
 	w := s.watch()
 	for _, whom := range []string{"main", "all"} {
-		holder.run("vipctl move web host1 && vipctl status --wait && until vipctl status | grep 'One node can fail'; do sleep .1; done")
+		w.move(holder) // The HTTP check may still be failing after the slow restart of nginx.
+		holder.run("vipctl status --wait && until vipctl status | grep 'One node can fail'; do sleep .1; done")
 		before := time.Now()
 		holder.run("systemctl kill --signal=KILL --kill-who=" + whom + " vipd")
 		w.awaitHolder("host2")
