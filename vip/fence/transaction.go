@@ -15,7 +15,7 @@ import (
 )
 
 // A writer commits transactions that it encodes itself, because the nftables library cannot set an element's
-// expiration and reads an acknowledgement for every message.
+// expiration.
 //
 // It connects on first use and after each error, and keeps the connection because closing one takes milliseconds.
 // A writer is not safe for concurrent use.
