@@ -28,7 +28,6 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
@@ -97,15 +96,6 @@ type Fence struct {
 	// exposed has the addresses that Restore has left out of the kernel's sets, and that must be guarded again. writeMu
 	// guards it.
 	exposed map[netip.Addr]bool
-}
-
-// Counters are the numbers of packets that the fence has dropped since [Create], by direction and protocol.
-type Counters struct {
-	ARPOut  uint64 // ARP requests and replies sent from a guarded address
-	IPv4In  uint64 // IPv4 packets to a guarded address
-	IPv4Out uint64 // IPv4 packets from a guarded address
-	IPv6In  uint64
-	IPv6Out uint64 // includes neighbour advertisements
 }
 
 func newFence(opts Options) *Fence {
@@ -325,118 +315,6 @@ func (f *Fence) snapshot() addresses {
 	return f.addresses.clone()
 }
 
-// Counters reads the drop counters from the kernel.
-func (f *Fence) Counters() (Counters, error) {
-	var counters Counters
-	fields := map[string]*uint64{
-		"arp_out":  &counters.ARPOut,
-		"ipv4_in":  &counters.IPv4In,
-		"ipv4_out": &counters.IPv4Out,
-		"ipv6_in":  &counters.IPv6In,
-		"ipv6_out": &counters.IPv6Out,
-	}
-	err := f.reader.read(func(c *nftables.Conn) error {
-		for _, t := range f.tables {
-			for _, filter := range t.filters {
-				n, err := readCounter(c, t.nft, filter.name)
-				if err != nil {
-					return fmt.Errorf("read the counters of the fence: %w", err)
-				}
-				*fields[filter.name] = n
-			}
-		}
-		return nil
-	})
-	return counters, err
-}
-
-// Verify reads both tables and returns ErrGone if they differ from what this Fence created. Its cost grows with the
-// number of addresses.
-func (f *Fence) Verify() error {
-	if f.verify() == nil {
-		return nil
-	}
-	// A concurrent call may have caused the difference. Compare again with writers excluded.
-	f.writeMu.Lock()
-	defer f.writeMu.Unlock()
-	if err := f.verify(); err != nil {
-		return fmt.Errorf("verify the fence: %w", err)
-	}
-	return nil
-}
-
-func (f *Fence) verify() error {
-	if err := f.verifyShape(); err != nil {
-		return err
-	}
-	return f.verifyAddresses()
-}
-
-func (f *Fence) verifyShape() error {
-	actual, err := readShape(&f.reader, f.tables)
-	if err != nil {
-		return err
-	}
-	f.addressesMu.Lock()
-	defer f.addressesMu.Unlock()
-	return actual.check(f.shape)
-}
-
-func (f *Fence) verifyAddresses() error {
-	expected := f.snapshot()
-	return f.reader.read(func(c *nftables.Conn) error {
-		for _, s := range slices.Concat(f.tables[arpTable].addresses, f.tables[inetTable].addresses) {
-			got, err := s.read(c)
-			if err != nil {
-				return err
-			}
-			want := s.ofFamily(sorted(expected[s.kind]))
-			if !slices.Equal(got, want) {
-				return fmt.Errorf("set %s has %d addresses that differ from the %d expected: %w",
-					s.Name, len(got), len(want), ErrGone)
-			}
-		}
-		return nil
-	})
-}
-
-// diagnose adds ErrGone to the error of a failed change if another program has removed or changed the tables.
-func (f *Fence) diagnose(err error) error {
-	if gone := f.verifyShape(); errors.Is(gone, ErrGone) {
-		return errors.Join(gone, err)
-	}
-	return err
-}
-
-// Restore creates the tables again after another program removed or changed them. The fence is then shut, and no address
-// is held. The same addresses are guarded, except those in serving: they keep passing, so that the caller can reopen
-// the fence without an outage. The caller must then call Pass or Block for each of them, or Restore again.
-//
-// ErrGone means that another program has removed the new tables too.
-func (f *Fence) Restore(serving []netip.Addr) error {
-	f.writeMu.Lock()
-	defer f.writeMu.Unlock()
-
-	// From here on, Extend returns ErrShut instead of waiting for the transaction.
-	f.leaseMu.Lock()
-	f.lease.open = false
-	f.leaseMu.Unlock()
-
-	content := f.unheld()
-	removeFrom(guarded).record(content, serving)
-	p := patternsOf(content)
-	if err := createTables(&f.writer, f.tables, content, p); err != nil {
-		return fmt.Errorf("create the fence: %w", err)
-	}
-	f.exposed = setOf(serving)
-	f.setAddresses(content)
-	f.leaveFirstLayout()
-	if err := f.learnShape(p); err != nil {
-		return fmt.Errorf("read the new fence: %w", err)
-	}
-	return nil
-}
-
 // unheld returns the content of new tables that guard everything and hold nothing. The caller holds writeMu.
 func (f *Fence) unheld() addresses {
 	content := f.snapshot()
@@ -470,43 +348,6 @@ func (f *Fence) Close() error {
 	}
 	if err := leaveUnattended(content); err != nil {
 		return fmt.Errorf("close the fence: %w", err)
-	}
-	return nil
-}
-
-// ShutThen shuts the fence of a process that has died, if it exists, and then calls next. Closing the connection can take
-// milliseconds, which next does not wait for.
-func ShutThen(next func() error) error {
-	return withConn(func(c *nftables.Conn) error {
-		for _, t := range newTables(Name) {
-			c.FlushSet(t.timers.timers)
-			if err := c.Flush(); err != nil && !errors.Is(err, unix.ENOENT) {
-				return fmt.Errorf("shut the fence: %w", err)
-			}
-		}
-		return next()
-	})
-}
-
-// Remaining returns for how much longer the fence of any process stays open. It returns 0 if the fence is shut or does
-// not exist.
-func Remaining() (time.Duration, error) {
-	var left map[timerID]time.Duration
-	err := withConn(func(c *nftables.Conn) error {
-		t := newTables(Name)[inetTable]
-		_, sets, err := t.find(c)
-		if slices.ContainsFunc(sets, func(s *nftables.Set) bool { return s.Name == t.timers.timers.Name }) {
-			left, err = t.timers.remaining(c)
-		}
-		return err
-	})
-	return min(left[0], left[1]), err
-}
-
-// Remove removes the tables if they exist.
-func Remove() error {
-	if err := removeTables(newTables(Name)); err != nil {
-		return fmt.Errorf("remove the fence: %w", err)
 	}
 	return nil
 }

@@ -2,29 +2,18 @@ package serving
 
 import (
 	"context"
-	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"net/netip"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"vipd/bond"
-	"vipd/cluster/control/check"
-	"vipd/cluster/control/health"
 	"vipd/cluster/control/vrrprouter"
-	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
-	"vipd/cluster/explain"
 	"vipd/cluster/loop"
-	"vipd/cluster/platform"
 	"vipd/cluster/uptime"
 	"vipd/vip"
-	"vipd/vip/announce"
-	"vipd/vip/connections"
 )
 
 const (
@@ -41,106 +30,6 @@ const (
 	batchPoll    = 2 * time.Millisecond
 	maxBatchTime = 500 * time.Millisecond
 )
-
-// Lease is the part of [lease.Lease] that this package uses.
-type Lease interface {
-	Claim([]lease.Want)
-	Challenged() map[netip.Addr]bool
-	Status() lease.Status
-}
-
-// RestartHold says whether addresses stay during a restart; see [lease.RestartHold].
-type RestartHold interface {
-	Kept() bool
-	AdoptionPending() bool
-}
-
-// Gate is the part of [lease.Gate] that this package reads.
-type Gate interface {
-	Granted() map[netip.Addr]lease.Grant
-}
-
-// Server puts addresses on the host, like [lease.Server].
-type Server interface {
-	Withheld() (addresses map[netip.Addr]bool, ok bool)
-	Serve(wanted []vip.Address) lease.Update
-	Recheck()
-	OnHost() []vip.Address
-	Announce([]vip.Address)
-	Conflicts() []announce.Conflict
-}
-
-// Host describes the host's network configuration, like [vip.Host].
-type Host interface {
-	Foreign() ([]vip.Address, error)
-	Interfaces() (map[string]vip.Interface, error)
-	Gateways() ([]netip.Addr, error)
-	Watch(ctx context.Context, changed chan<- struct{}) error
-}
-
-// Fallback is the part of [vrrprouter.Fallback] that this package uses.
-type Fallback interface {
-	Step() time.Duration
-	Priorities() vrrprouter.Priorities
-}
-
-// Options configure a [Reconciler].
-type Options struct {
-	Self        state.Identity
-	Clock       platform.Clock
-	Log         *slog.Logger
-	Health      *health.Store
-	Lease       Lease
-	RestartHold RestartHold
-	Gate        Gate
-	Server      Server
-	Host        Host
-	Fallback    Fallback
-	Routers     *vrrprouter.Manager
-	Scripts     Scripts
-	Prepared    Prepared
-	Systemd     platform.Systemd
-	Permits     Permits
-	// Inherited are the addresses that the previous process guarded, sorted.
-	Inherited []netip.Addr
-	// GuardedByAll reports whether all other live members know the specification with this index.
-	GuardedByAll func(view *state.State, specIndex uint64) bool
-	// MaxDowntime is like [lease.Renewals.MaxDowntime].
-	MaxDowntime func(node string) time.Duration
-	// LastLoss returns this node's current or most recent loss of quorum.
-	LastLoss func() explain.QuorumLoss
-	// LinkHealth returns the state of an interface and of the ports below it.
-	LinkHealth func(name string) bond.Health
-	// RunChecks is [check.Monitor.Once].
-	RunChecks func(context.Context, []state.Check) map[string]check.Status
-	// RunCheckOn is [check.Peers.Retest].
-	RunCheckOn func(ctx context.Context, node string, c state.Check) (passes bool, err error)
-	// ForgetStreams is like [connections.ForgetStreams].
-	ForgetStreams func(context.Context, map[netip.Addr]connections.Stale) (int, error)
-	// RecordTakeovers adds takeovers to the cluster's history. It must not block.
-	RecordTakeovers func([]Takeover)
-	// Triggers are notified when the state, or something that one of the above returns, has changed.
-	Triggers []*loop.Topic
-	// StatusChanged is notified when the result of [Reconciler.Status] changes.
-	StatusChanged *loop.Topic
-}
-
-// ActiveGroups describes what this node is serving.
-type ActiveGroups struct {
-	// SpecIndex identifies the specification that Groups refers to.
-	SpecIndex uint64
-	// Groups has the groups with at least one address on this host, and the generations of their assignments. It is
-	// nil until the reconciler has decided what happens to the addresses of the previous process.
-	Groups map[string]uint64
-	// Handovers has the groups that are waiting for something on this node. Only those that wait for their unit are also in Groups.
-	Handovers map[string]Handover
-	// LastHolders has [Arrival.LastHolder] for the groups with hooks.
-	LastHolders map[string]string
-	takings     map[string]uint64 // see handovers
-
-	WithoutLease bool // the groups are served in the quorum-loss fallback
-	Stopping     bool // the node is releasing all groups
-}
 
 // Reconciler claims addresses for this node, and keeps the host's addresses equal to those that it may serve.
 type Reconciler struct {
@@ -291,24 +180,6 @@ func (r *Reconciler) Clear() {
 	r.publish(active, nil, r.opts.Server.Serve(nil))
 }
 
-// Active returns what this node is serving. The caller must not modify the result.
-func (r *Reconciler) Active() ActiveGroups {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.active
-}
-
-// ActiveChanged returns the topic that is notified when the result of Active changes.
-func (r *Reconciler) ActiveChanged() *loop.Topic { return &r.activeChanged }
-
-// HasReleasedAll reports whether [Reconciler.SetStopping] has had its full effect: the node has withdrawn its claims, the host
-// has no virtual IP, and neither a script nor a unit is running.
-func (r *Reconciler) HasReleasedAll() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.active.Stopping && r.isIdle
-}
-
 // Unrecorded returns the command that records the moves to this node which the Raft log lacks, or nil.
 func (r *Reconciler) Unrecorded(view *state.State) *state.Command {
 	if r.stopping.Load() || !r.opts.Self.IsRegisteredIn(view) || r.opts.Self.EntryIn(view).Leaving {
@@ -389,91 +260,6 @@ func (r *Reconciler) step() (settled bool) {
 func (r *Reconciler) resumeAdopted(view *state.State) {
 	for name := range groupsWith(view, slices.Values(vip.IPs(r.opts.Server.OnHost()))) {
 		r.handovers.resume(name)
-	}
-}
-
-func (r *Reconciler) observe(cluster health.Cluster) observation {
-	view := cluster.State
-	o := observation{
-		now:             cluster.Now,
-		view:            view,
-		node:            r.opts.Self.Node,
-		self:            r.opts.Self.EntryIn(view),
-		stopping:        r.stopping.Load(),
-		deadLinks:       map[string]bool{},
-		suspended:       r.scripts.suspended(),
-		scripts:         r.handovers.inProgress(),
-		served:          r.Active().Groups,
-		fallback:        r.opts.Fallback.Priorities(),
-		granted:         r.opts.Gate.Granted(),
-		challenged:      r.opts.Lease.Challenged(),
-		leaseAcquiredAt: r.opts.Lease.Status().AcquiredAt,
-		hasFailingCheck: func(g *state.Group) bool { return cluster.Own().FailingCheck(view, g) != "" },
-		heldElsewhere:   func(group string, after uptime.Instant) bool { return heldElsewhere(cluster, group, after) },
-		guardedByAll:    func(specIndex uint64) bool { return r.opts.GuardedByAll(view, specIndex) },
-	}
-	o.groups = r.relevant.update(view, o.node, o.granted)
-	for name := range o.fallback {
-		if g := view.Groups[name]; g != nil {
-			o.groups[name] = g
-		}
-	}
-	if o.mayHoldGroups() {
-		o.fitness = cluster.HealthFor(cluster.Self, o.groups)
-	}
-	// Looking up an interface that is not monitored yet is slow, so each is looked up once.
-	for _, g := range o.groups {
-		for _, address := range g.Addresses {
-			if _, known := o.deadLinks[address.Interface]; !known {
-				o.deadLinks[address.Interface] = r.opts.LinkHealth(address.Interface).Dead
-			}
-		}
-	}
-	return o
-}
-
-// heldElsewhere reports whether a peer's report that arrived after the given instant lists the group as held.
-func heldElsewhere(cluster health.Cluster, group string, after uptime.Instant) bool {
-	for node, report := range cluster.Reports() {
-		if node != cluster.Self && report.Holds[group] != 0 && cluster.ReportedAt(node).After(after) {
-			return true
-		}
-	}
-	return false
-}
-
-// publish makes the result of an update visible to other goroutines. It fills in the groups of after.
-func (r *Reconciler) publish(after ActiveGroups, served []state.Holding, update lease.Update) {
-	before := r.Active()
-	after.Groups = map[string]uint64{}
-	isPresent := func(a state.Address) bool { return update.Has(a.Prefix.Addr()) }
-	for _, h := range served {
-		_, wasActive := before.Groups[h.Group]
-		assumedPresent := update.Err != nil && wasActive
-		if assumedPresent || slices.ContainsFunc(h.Addresses, isPresent) {
-			after.Groups[h.Group] = h.Generation
-		}
-	}
-	isIdle := len(r.opts.Server.OnHost()) == 0 && len(after.Handovers) == 0
-	r.mu.Lock()
-	r.active = after
-	r.isIdle = isIdle
-	r.mu.Unlock()
-	if reflect.DeepEqual(before, after) {
-		return
-	}
-
-	r.activeChanged.Notify()
-	r.opts.StatusChanged.NotifyLater()
-	for _, group := range slices.Sorted(maps.Keys(after.Groups)) {
-		if _, ok := before.Groups[group]; !ok {
-			r.opts.Log.Info("acquired group", "group", group, "generation", after.Groups[group])
-		}
-	}
-	for _, group := range slices.Sorted(maps.Keys(before.Groups)) {
-		if _, ok := after.Groups[group]; !ok {
-			r.opts.Log.Info("released group", "group", group)
-		}
 	}
 }
 

@@ -88,8 +88,8 @@ func (s *streams) beforePrepare(ctx context.Context, g *state.Group) {
 		return
 	}
 	stale := map[netip.Addr]connections.Stale{}
-	for _, a := range g.Addresses {
-		stale[a.Prefix.Addr()] = connections.Untranslated
+	for _, ip := range g.IPs() {
+		stale[ip] = connections.Untranslated
 	}
 	s.forget(ctx, stale)
 }
