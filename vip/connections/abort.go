@@ -2,6 +2,7 @@ package connections
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -16,12 +17,9 @@ import (
 // Listing them takes time, in which an address may return to the host. Abort therefore calls isGone for each connection, and spares
 // those for which it returns false.
 func Abort(ctx context.Context, addresses []netip.Addr, isGone func(netip.Addr) bool) (int, error) {
-	forgotten, err := forgetOwnClients(ctx, addresses, isGone)
-	if err != nil {
-		return forgotten, err
-	}
-	closed, err := closeSockets(ctx, addresses, isGone)
-	return forgotten + closed, err
+	forgotten, forgetErr := forgetOwnClients(ctx, addresses, isGone)
+	closed, closeErr := closeSockets(ctx, addresses, isGone)
+	return forgotten + closed, errors.Join(forgetErr, closeErr)
 }
 
 // forgetOwnClients deletes the DNAT entries of clients whose packets still pass this host: its own programs, and those of its other
