@@ -52,7 +52,6 @@ func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPla
 	plan := api.DrillPlan{
 		Node:          current.Groups[i].Holder,
 		Duration:      drill.Duration(view.Profile),
-		Downtime:      status.DrillDowntime(view.Profile),
 		CrashDowntime: view.Profile.FailoverTime(),
 	}
 	during, afterwards, err := rehearse(ctx, in, plan.Node)
@@ -67,6 +66,7 @@ func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPla
 			return api.DrillPlan{}, fmt.Errorf("drill refused: no node is next in line for %s yet; "+
 				"`vipctl why %[1]s` shows the reason", g.Name)
 		}
+		plan.Downtime = max(plan.Downtime, status.DrillDowntime(view.Profile, view.Groups[g.Name]))
 		plan.Groups = append(plan.Groups, planFailover(view.Groups[g.Name], g))
 	}
 	addMoves(&plan, slices.Concat(during, afterwards))

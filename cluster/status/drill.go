@@ -8,6 +8,7 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
 	"vipd/cluster/explain"
+	"vipd/vip/clock"
 )
 
 // A node in a drill is judged like any other that has failed. This file applies the label, and allows for the one
@@ -46,17 +47,22 @@ func (c *cluster) servesDuringDrill(node string) bool {
 // servedWhileSilent returns for how long a node is known to have served after its last renewal. That is 0 for a real
 // failure. The network of a node in a drill still works, so that node serves until its fence closes, or until its unit is killed.
 func (c *cluster) servedWhileSilent(node string, g *state.Group) time.Duration {
-	switch {
-	case !c.State.Drill.Rehearses(node):
+	if !c.State.Drill.Rehearses(node) {
 		return 0
-	case g.Service != "":
-		return fenceOpenFor(c.State.Profile) - c.State.Profile.Lease/8
 	}
-	return fenceOpenFor(c.State.Profile)
+	return servedFor(c.State.Profile, g)
 }
 
-// DrillDowntime returns the part of a failover in which the old holder's fence may already be closed.
-func DrillDowntime(p state.Profile) time.Duration { return p.FailoverTime() - fenceOpenFor(p) }
+// DrillDowntime returns the part of a failover in which the old holder may already have stopped serving a group.
+func DrillDowntime(p state.Profile, g *state.Group) time.Duration {
+	return p.FailoverTime() - servedFor(p, g)
+}
 
-// fenceOpenFor returns for how long the kernel is certain to keep serving after the last renewal of a daemon that goes on running.
-func fenceOpenFor(p state.Profile) time.Duration { return explain.FenceOpenFor(p.Lease) - p.Margin }
+// servedFor returns for how long a group is certain to be served after the last renewal of a daemon that goes on running.
+func servedFor(p state.Profile, g *state.Group) time.Duration {
+	open := explain.FenceOpenFor(p.Lease) - p.Margin
+	if g.Service != "" {
+		return clock.TimeoutWithin(open) // A kernel timer kills the unit.
+	}
+	return open
+}
