@@ -135,10 +135,23 @@ func (v VirtualMAC) configure() error {
 		{"ipv4/conf/" + name + "/arp_ignore", "1"},
 		{"ipv4/conf/" + name + "/rp_filter", reversePath()},
 	} {
-		err := os.WriteFile(filepath.Join(sysctls, s.setting), []byte(s.value), 0)
+		path := filepath.Join(sysctls, s.setting)
+		value, err := os.ReadFile(path)
+		if err == nil && strings.TrimSpace(string(value)) != s.value {
+			err = os.WriteFile(path, []byte(s.value), 0)
+		}
 		if err != nil && !errors.Is(err, os.ErrNotExist) { // without IPv6, the kernel lacks its settings
 			return err
 		}
+	}
+	return nil
+}
+
+// RestoreSettings corrects the sysctls of the interface and of its parent. udev applies the host's defaults to every new interface,
+// and so does `sysctl --system`.
+func (v VirtualMAC) RestoreSettings() error {
+	if err := errors.Join(v.configure(), raiseARP(v.Parent)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("restore the settings of %s: %w", v.LinkName(), err)
 	}
 	return nil
 }

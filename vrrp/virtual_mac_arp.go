@@ -31,7 +31,7 @@ func restrictARP(link, parent netlink.Link) error {
 	}
 	if !recorded {
 		for i, s := range arpSettings {
-			if before[i], err = readARP(parent, s.name); err != nil {
+			if before[i], err = readARP(parent.Attrs().Name, s.name); err != nil {
 				return err
 			}
 		}
@@ -39,8 +39,17 @@ func restrictARP(link, parent netlink.Link) error {
 	if err := netlink.LinkSetAlias(link, fmt.Sprintf(aliasFormat, before[0], before[1])); err != nil {
 		return fmt.Errorf("record the settings of %s: %w", parent.Attrs().Name, err)
 	}
-	for i, s := range arpSettings {
-		if err := writeARP(parent, s.name, max(before[i], s.minimum)); err != nil {
+	return raiseARP(parent.Attrs().Name)
+}
+
+// raiseARP changes those settings of a parent that are too permissive.
+func raiseARP(parent string) error {
+	for _, s := range arpSettings {
+		value, err := readARP(parent, s.name)
+		if err == nil && value < s.minimum {
+			err = writeARP(parent, s.name, s.minimum)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -60,9 +69,9 @@ func restoreARP(removed netlink.Link) error {
 		return err
 	}
 	for i, s := range arpSettings {
-		now, err := readARP(parent, s.name)
+		now, err := readARP(parent.Attrs().Name, s.name)
 		if err == nil && now == max(before[i], s.minimum) {
-			err = writeARP(parent, s.name, before[i])
+			err = writeARP(parent.Attrs().Name, s.name, before[i])
 		}
 		if err != nil {
 			return err
@@ -87,11 +96,11 @@ func parseAlias(link netlink.Link) (before [2]int, ok bool) {
 	return before, err == nil
 }
 
-func arpFile(link netlink.Link, setting string) string {
-	return filepath.Join(sysctls, "ipv4/conf", link.Attrs().Name, setting)
+func arpFile(link, setting string) string {
+	return filepath.Join(sysctls, "ipv4/conf", link, setting)
 }
 
-func readARP(link netlink.Link, setting string) (int, error) {
+func readARP(link, setting string) (int, error) {
 	text, err := os.ReadFile(arpFile(link, setting))
 	if err != nil {
 		return 0, err
@@ -99,6 +108,6 @@ func readARP(link netlink.Link, setting string) (int, error) {
 	return strconv.Atoi(strings.TrimSpace(string(text)))
 }
 
-func writeARP(link netlink.Link, setting string, value int) error {
+func writeARP(link, setting string, value int) error {
 	return os.WriteFile(arpFile(link, setting), []byte(strconv.Itoa(value)), 0)
 }

@@ -65,6 +65,12 @@ func (h *host) mask(services ...string) {
 	}
 }
 
+// redHatSysctls are the defaults of RHEL 9 and 10, which udev applies to every new interface.
+const redHatSysctls = `net.ipv4.conf.default.rp_filter = 1
+net.ipv4.conf.*.rp_filter = 1
+-net.ipv4.conf.all.rp_filter
+`
+
 // The setup that vipd was made for: a bond that nmcli has built, and the instance of keepalived's usual tutorial on it.
 func TestHostsClassicSetup(t *testing.T) {
 	s := newBondScenario(t)
@@ -72,6 +78,7 @@ func TestHostsClassicSetup(t *testing.T) {
 	for _, h := range s.hosts {
 		h.mask("systemd-networkd", "networking")
 	}
+	s.hosts[0].write("usr/lib/sysctl.d/50-redhat.conf", redHatSysctls)
 	s.each(func(h *host) {
 		h.boot()
 		h.run("set -e; dpkg -i /vipd_*.deb; " + strings.ReplaceAll(commands, "192.168.1.11", h.own))
@@ -126,6 +133,13 @@ func TestHostsClassicSetup(t *testing.T) {
 	})
 	step("reboot", move, holder.reboot)
 	holder.run("vipctl bond | grep '2 of 2' && ! journalctl -b -u NetworkManager | grep 'was detached'")
+	s.part("virtual MAC with RHEL's defaults", func() {
+		holder.input("sed '/^groups:/r /dev/stdin' /vips.yaml >/more.yaml && vipctl apply -f /more.yaml", `
+- {name: mac, interface: bond0, addresses: [192.168.1.102/24], nodes: [host1], vrrp: {virtual_router_id: 53, virtual_mac: true}}
+`)
+		holder.run("until ip link show vrrp.53; do sleep .2; done; udevadm settle; grep 1 /proc/sys/net/ipv4/conf/bond0/rp_filter")
+		s.hosts[1].run("until curl -sm2 http://192.168.1.102/; do sleep .2; done")
+	})
 }
 
 // reapplyConnections checks that groups with IPv6 addresses stay, although NetworkManager turns IPv6 off for a moment.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -125,6 +126,36 @@ func TestVirtualMAC(t *testing.T) {
 			s.peer.stop()
 		})
 	}
+}
+
+// On RHEL, udev gives every new interface a strict reverse path filter, which drops all that a virtual MAC interface receives.
+func TestSettingsOfVirtualMACAreRestored(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 3)
+	f := flavour{section: state.VRRP{Version: 3, AdvertInt: 100 * time.Millisecond, VirtualMAC: true}, address: "10.9.0.50/24"}
+	s.apply(group(f.section, f.address))
+	s.awaitState("MASTER")
+	host := s.holder().Host
+	for _, setting := range []struct {
+		path, foreign string
+		within        time.Duration
+	}{
+		{"vrrp.51/rp_filter", "1", time.Second},
+		{"eth0/arp_ignore", "0", 7 * time.Second},
+	} {
+		path := "/proc/sys/net/ipv4/conf/" + setting.path
+		s.Must(host.Do(func() error { return os.WriteFile(path, []byte(setting.foreign), 0) }))
+		s.Must(harness.Await(s.Within(setting.within), setting.path+" is restored", func(context.Context) error {
+			return host.Do(func() error {
+				value, err := os.ReadFile(path)
+				if string(value) == setting.foreign+"\n" {
+					return errors.New("it still has the other program's value")
+				}
+				return err
+			})
+		}))
+	}
+	s.watch(f.addr()).awaitServed(host.Name)
 }
 
 // The fence blocks a virtual MAC interface that a killed keepalived left on a member. Once the interface is removed, the

@@ -81,6 +81,7 @@ type Manager struct {
 	routers      map[string]*router         // running routers, by group
 	stopped      []*router                  // stopped routers whose socket is still open
 	vmacs        map[string]vrrp.VirtualMAC // the virtual MAC interfaces that exist, by name
+	vmacsSeenAt  time.Time                  // when their settings were last compared
 	sources      map[network]*source
 	failures     map[string]failure // by group
 	posts        map[string]*post   // by group
@@ -196,6 +197,7 @@ func (m *Manager) HostChanged() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.hostChanged = true
+	m.restoreVirtualMACs()
 	for _, s := range m.sources {
 		s.isStale = true
 	}
@@ -224,6 +226,9 @@ func (m *Manager) tick() time.Time {
 	cluster := m.opts.Health.Cluster()
 	if time.Since(m.prioritiesAt) >= loop.Tick/2 {
 		m.updatePriorities(cluster)
+	}
+	if time.Since(m.vmacsSeenAt) >= settingsInterval {
+		m.restoreVirtualMACs()
 	}
 	// The loop below sees every new deadline, so its steps need not wake Run.
 	m.nextTick = time.Time{}

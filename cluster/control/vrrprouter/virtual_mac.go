@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"vipd/cluster/core/state"
 	"vipd/vrrp"
@@ -78,6 +79,19 @@ func (m *Manager) createVirtualMAC(r *router) error {
 	var err error
 	r.vmacConn, err = m.listenFor(r, vrrp.ConnConfig{Interface: name, VRID: cfg.VRID, Source: cfg.Source, Borrowed: true})
 	return err
+}
+
+// settingsInterval is how often the settings of virtual MAC interfaces are polled. The kernel announces only a change of rp_filter.
+const settingsInterval = 5 * time.Second
+
+// restoreVirtualMACs undoes other programs' changes to the settings of the virtual MAC interfaces. The caller holds mu.
+func (m *Manager) restoreVirtualMACs() {
+	m.vmacsSeenAt = time.Now()
+	for _, vmac := range m.vmacs {
+		if err := vmac.RestoreSettings(); err != nil {
+			m.opts.Log.Warn("a virtual MAC interface may drop packets", "error", err)
+		}
+	}
 }
 
 // removeUnusedVirtualMACs removes the interfaces that no MASTER uses. Their addresses must be gone already. The caller
