@@ -198,11 +198,10 @@ func TestManagers(t *testing.T) {
 		t.Errorf("without network managers: findings = %+v, want none", found)
 	}
 	write("run/systemd/netif/links"+index, "ADMIN_STATE=configured\nNETWORK_FILE=/etc/systemd/network/a.network\n")
-	write("etc/systemd/network/a.network", "[Match]\nName=a0\n")
 	write("run/NetworkManager/devices"+index, "[device]\nmanaged=true\n")
 	found := texts(h.checkNetworkManagers(t.Context()))
 	for _, want := range []string{
-		"systemd-networkd configures a0", "KeepConfiguration=static", "NetworkManager configures a0",
+		"systemd-networkd configures a0", "NetworkManager configures a0",
 	} {
 		if !strings.Contains(found, want) {
 			t.Errorf("no %q in\n%s", want, found)
@@ -218,10 +217,10 @@ func TestManagers(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, found)
 		}
 	}
-	write("etc/systemd/network/a.network.d/keep.conf", "[Network]\nKeepConfiguration=static\n")
+	write("run/systemd/netif/links"+index, "ADMIN_STATE=unmanaged\n")
 	write("run/NetworkManager/devices"+index, "[device]\nmanaged=false\n")
 	if found := h.checkNetworkManagers(t.Context()); len(found) > 0 {
-		t.Errorf("with the remedies applied: findings = %+v, want none", found)
+		t.Errorf("with unmanaged links: findings = %+v, want none", found)
 	}
 }
 

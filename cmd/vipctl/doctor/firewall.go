@@ -74,7 +74,7 @@ func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
 	if p.ipv6 {
 		richSource = "family=ipv6 source address=PEER"
 	}
-	usesUFW := table.rules["ufw-user-input"] != nil || table.rules["ufw6-user-input"] != nil
+	_, usesUFW := table.rules[map[bool]string{false: "ufw-user-input", true: "ufw6-user-input"}[p.ipv6]] // The chain may be empty.
 	switch {
 	case c.Table.Name == "firewalld": // It recreates the table from its own configuration.
 		return fmt.Sprintf("firewall-cmd --permanent --add-rich-rule='rule %s %s accept' && firewall-cmd --reload%s, "+
@@ -128,6 +128,9 @@ func (h Host) packets() []packet {
 	for _, listen := range h.File.Listen {
 		fromNodes := func(what string, protocol byte, port int) packet {
 			p := packet{protocol: protocol, port: uint16(port), ipv6: listen.Is6(), link: linkOf(listen)}
+			if protocol == unix.IPPROTO_UDP {
+				p.sourcePort = p.port // Nodes normally use the same one.
+			}
 			p.what = fmt.Sprintf("%s port %d from other nodes", what, port)
 			if len(h.File.Listen) > 1 {
 				p.what += " at " + listen.String()

@@ -96,6 +96,7 @@ func TestFirewall(t *testing.T) {
 		},
 		{head + "ip saddr vmap { 10.0.0.1 : accept }; }; }", ""},
 		{firewalld, "udp tcp"},
+		{head + "udp sport 67 udp dport 68 accept; }; }", "udp tcp"},
 		{
 			"table ip f { chain input { type filter hook input priority 0; udp dport 7900 drop; " +
 				"ip saddr 10.0.0.0/24 tcp dport 7901 drop; }; }", "udp",
@@ -110,7 +111,7 @@ func TestFirewall(t *testing.T) {
 		}
 		var dropped []string
 		for _, p := range []packet{
-			{what: "udp", protocol: unix.IPPROTO_UDP, port: 7900, link: &net.Interface{Index: 2, Name: "eth0"}},
+			{what: "udp", protocol: unix.IPPROTO_UDP, port: 7900, sourcePort: 7900, link: &net.Interface{Index: 2, Name: "eth0"}},
 			{what: "tcp", protocol: unix.IPPROTO_TCP, port: 7901, link: &net.Interface{Index: 2, Name: "eth0"}},
 		} {
 			if dropsNow(t, p) {

@@ -47,19 +47,21 @@ func ownerOf(link string) (isBond, isOurs bool) {
 
 // checkNetworkManagers checks for programs that remove addresses added by other programs.
 func (h Host) checkNetworkManagers(context.Context) []Finding {
+	const drainFirst = "if even that is too long, run vipctl drain NODE first"
 	var found []Finding
 	for _, link := range h.links() {
 		ifi, err := net.InterfaceByName(link)
 		if err != nil {
 			continue
 		}
-		if state := h.networkdLink(ifi.Index); state != nil && !h.keepsAddresses(state) {
+		// KeepConfiguration=static does not help, because networkd takes an address with a lifetime for a dynamic one.
+		if h.usesNetworkd(ifi.Index) {
 			found = append(found, Finding{
-				Severity: Warning,
+				Severity: Note,
 				About:    "systemd-networkd",
-				Text: fmt.Sprintf("systemd-networkd configures %s: when it is restarted or the link comes back, "+
-					"it removes the virtual IPs until vipd restores them", link),
-				Remedy: dropin(state, "[Network]", "KeepConfiguration=static"),
+				Text: fmt.Sprintf("systemd-networkd configures %s: when it is restarted or reconfigures the link, "+
+					"the virtual IPs disappear for a few milliseconds until vipd restores them", link),
+				Remedy: drainFirst,
 			})
 		}
 		if _, isOurs := ownerOf(link); !isOurs && h.usesNetworkManager(ifi.Index) {
@@ -68,7 +70,7 @@ func (h Host) checkNetworkManagers(context.Context) []Finding {
 				About:    "NetworkManager",
 				Text: fmt.Sprintf("NetworkManager configures %s: when it activates or reapplies the connection, "+
 					"the virtual IPs disappear for a few milliseconds until vipd restores them", link),
-				Remedy: "if even that is too long, run vipctl drain NODE first",
+				Remedy: drainFirst,
 			})
 		}
 	}
@@ -101,39 +103,10 @@ func (h Host) checkWaitOnline(context.Context) []Finding {
 	}}
 }
 
-// networkdLink returns systemd-networkd's state for a link, or nil if it does not manage the link.
-func (h Host) networkdLink(index int) map[string]string {
-	state := readKeyValues(filepath.Join(h.Root, "run/systemd/netif/links", fmt.Sprint(index)))
-	if state["ADMIN_STATE"] == "" || state["ADMIN_STATE"] == "unmanaged" {
-		return nil
-	}
-	return state
-}
-
-// dropin returns a command that adds a setting to the .network file of a link. It writes a drop-in, because the file
-// itself may be generated; see systemd.network(5).
-func dropin(link map[string]string, section, setting string) string {
-	dir := "/etc/systemd/network/" + filepath.Base(link["NETWORK_FILE"]) + ".d"
-	return fmt.Sprintf("mkdir -p %s && printf '%%s\\n' '%s' %s >>%s/vipd.conf && networkctl reload",
-		dir, section, setting, dir)
-}
-
-// keepsAddresses reports whether systemd-networkd keeps addresses of other programs on a link.
-func (h Host) keepsAddresses(state map[string]string) bool {
-	files := []string{filepath.Join(h.Root, state["NETWORK_FILE"])}
-	for _, dir := range []string{"etc", "run", "usr/lib"} {
-		dropins, err := filepath.Glob(filepath.Join(h.Root, dir, "systemd/network",
-			filepath.Base(state["NETWORK_FILE"])+".d", "*.conf"))
-		if err == nil {
-			files = append(files, dropins...)
-		}
-	}
-	for _, file := range files {
-		if keep := readKeyValues(file)["KeepConfiguration"]; keep == "yes" || keep == "static" {
-			return true
-		}
-	}
-	return false
+// usesNetworkd reports whether systemd-networkd manages a link.
+func (h Host) usesNetworkd(index int) bool {
+	state := readKeyValues(filepath.Join(h.Root, "run/systemd/netif/links", fmt.Sprint(index)))["ADMIN_STATE"]
+	return state != "" && state != "unmanaged"
 }
 
 // usesNetworkManager reports whether NetworkManager configures a link.
