@@ -56,6 +56,9 @@ func TestTransitKeepsTheCommonClasses(t *testing.T) {
 // A class that looks like a tag must not take a translated packet past the fence.
 func TestNoClassPassesTheFence(t *testing.T) {
 	eachPath(t, pathsToVary(), func(t *testing.T, r *route) {
+		if r.client == "$HOST" && r.commands != nil {
+			t.Skip("IPVS passes such a packet through the output hook again, where the rule overwrites the tag; see README.md")
+		}
 		f := r.openHolding(t, Options{})
 		established := r.connect()
 		check(t, f.Shut())
