@@ -13,7 +13,7 @@ import (
 // everyMode contains, for each mode, all options that the mode uses, with values other than the kernel's defaults.
 var everyMode = map[string]string{
 	"balance-rr": "packets_per_slave: 3, resend_igmp: 2, min_links: 1, miimon: 50, up_delay: 100, " +
-		"down_delay: 50, use_carrier: false",
+		"down_delay: 50",
 	"active-backup": "primary: eth1, primary_reselect: failure, fail_over_mac: active, num_grat_arp: 4, " +
 		"peer_notif_delay: 200, all_slaves_active: true, resend_igmp: 3, miimon: 100",
 	"balance-xor": "xmit_hash_policy: layer3+4, arp_interval: 200, arp_ip_targets: [10.0.0.1, 10.0.0.2], " +

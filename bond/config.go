@@ -32,9 +32,9 @@ type Config struct {
 	PrimaryReselect string `yaml:"primary_reselect"` // always, better, failure
 
 	MIIMon     *int  `yaml:"miimon"`
-	UseCarrier *bool `yaml:"use_carrier"`
-	UpDelay    *int  `yaml:"up_delay"`   // the kernel's updelay
-	DownDelay  *int  `yaml:"down_delay"` // the kernel's downdelay
+	UseCarrier *bool `yaml:"use_carrier"` // has no effect, because recent kernels refuse false
+	UpDelay    *int  `yaml:"up_delay"`    // the kernel's updelay
+	DownDelay  *int  `yaml:"down_delay"`  // the kernel's downdelay
 
 	ARPInterval   *int         `yaml:"arp_interval"`
 	ARPTargets    []netip.Addr `yaml:"arp_ip_targets"`

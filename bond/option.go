@@ -104,7 +104,6 @@ var options = []option{
 	{key: "up_delay", attr: 4, kind: u32, max: math.MaxInt32, unset: "0", modes: modes, monitor: miiMonitor},
 	{key: "down_delay", attr: 5, kind: u32, max: math.MaxInt32, unset: "0", modes: modes, monitor: miiMonitor},
 	{key: "peer_notif_delay", attr: 28, kind: u32, max: 300000, unset: "0", modes: withIdle, monitor: miiMonitor},
-	{key: "use_carrier", attr: 6, kind: u8, names: offOn, unset: "on", modes: modes, monitor: miiMonitor},
 	{
 		key: "primary_reselect", attr: 12, kind: u8, names: []string{"always", "better", "failure"},
 		unset: "always", modes: withActive,

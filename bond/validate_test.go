@@ -180,10 +180,6 @@ func TestValidate(t *testing.T) {
 			"up_delay: links are monitored by arp_interval, not by miimon; remove it, or use only miimon",
 		},
 		{
-			"arp_interval: 100; arp_ip_targets: [192.0.2.1]; use_carrier: false",
-			"use_carrier: links are monitored by arp_interval, not by miimon; remove it, or use only miimon",
-		},
-		{
 			"arp_interval: 100; arp_ip_targets: ['2001:db8::1']",
 			"arp_ip_targets: 2001:db8::1 is not an IPv4 address; use IPv4 addresses",
 		},
