@@ -87,6 +87,7 @@ func (h handler) apply(ctx context.Context, r api.ApplyRequest, prefix string, p
 	result.Warnings = append(result.Warnings, postponed...)
 	result.Warnings = append(result.Warnings, applyWarnings(view, next.Groups, status.Conditions(h.input()))...)
 	result.Warnings = append(result.Warnings, status.IneffectiveChecks(changedGroups(next, result.Diff), next.Checks)...)
+	result.Warnings = append(result.Warnings, status.MisorderedAdverts(changedGroups(next, result.Diff))...)
 	if r.DryRun {
 		return result, nil
 	}

@@ -41,7 +41,7 @@ apply --dry-run checks that as well.`,
 				return err
 			}
 			result := validation{Groups: len(s.Groups), Checks: len(s.Checks)}
-			result.Warnings = status.IneffectiveChecks(s.Groups, s.Checks)
+			result.Warnings = append(status.IneffectiveChecks(s.Groups, s.Checks), status.MisorderedAdverts(s.Groups)...)
 			return c.print(result, func() string { return result.text(paintFor(c.stdout)) })
 		},
 	}
