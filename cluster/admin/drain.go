@@ -101,6 +101,9 @@ func (h handler) awaitServed(ctx context.Context, groups []string, progress api.
 		services := status.ServicesOf(in)
 		for _, name := range names {
 			switch service := services.Of(name); {
+			case service.IsAttaching:
+				progress(fmt.Sprintf("%s %s to %s", api.WaitingForNetwork, name, service.Holder))
+				return false
 			case service.IsStarting:
 				progress(fmt.Sprintf("waiting for the service of %s on %s", name, service.Holder))
 				return false

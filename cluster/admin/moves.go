@@ -38,7 +38,8 @@ func (h handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progr
 		return api.GroupStatus{}, err
 	}
 	var down []string
-	if view := h.Replica.View(); view.Groups[r.Group] != nil && len(view.ServiceChecks(view.Groups[r.Group])) > 0 {
+	view := h.Replica.View()
+	if g := view.Groups[r.Group]; g != nil && (g.Attach != nil || len(view.ServiceChecks(g)) > 0) {
 		if down, err = h.awaitServed(ctx, []string{r.Group}, progress); err != nil {
 			return api.GroupStatus{}, err
 		}

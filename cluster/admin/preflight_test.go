@@ -31,7 +31,7 @@ func TestAddressesMustFitTheSubnetsOfTheirInterface(t *testing.T) {
 		{name: "another IPv6 prefix", address: "fd01::1/64", change: unchanged, warns: true},
 		{name: "link-local", address: "fe80::1/64", change: unchanged},
 		{name: "routed", address: "203.0.113.1/32", change: func(g *state.Group) { g.Routed = true }},
-		{name: "attached", address: "203.0.113.1/32", change: func(g *state.Group) { g.Attach = &state.ScriptCheck{} }},
+		{name: "attached", address: "203.0.113.1/32", change: func(g *state.Group) { g.Attach = &state.Attach{} }},
 		{
 			name: "on an interface without addresses", address: "203.0.113.1/24",
 			change: func(g *state.Group) { g.Addresses[0].Interface = "wan" },

@@ -86,6 +86,9 @@ func Do(ctx context.Context, d Daemon, r Request[None]) error {
 // Progress is called with short messages about a running request.
 type Progress func(text string)
 
+// WaitingForNetwork begins the progress message of a request that waits for a cloud. The group's own timeout ends that wait.
+const WaitingForNetwork = "waiting for the network to route"
+
 // Handlers maps verbs to the functions that handle them.
 type Handlers map[string]handler
 

@@ -23,6 +23,7 @@ const (
 	AddressInUse         Code = "address_in_use"
 	AddressConflict      Code = "address_conflict"
 	AttachFailed         Code = "attach_failed"
+	AttachInProgress     Code = "attach_in_progress"
 	FenceClosed          Code = "fence_closed"
 	GroupUnverified      Code = "group_unverified"
 	AttachUnverified     Code = "attach_unverified"
@@ -76,6 +77,7 @@ const (
 	ForeignAddress Code = "foreign_address"
 	ForeignVRRP    Code = "foreign_vrrp"
 	VRRPMismatch   Code = "vrrp_mismatch"
+	RestartPending Code = "restart_pending"
 	FenceDisabled  Code = "fence_disabled"
 	FenceRemoved   Code = "fence_removed"
 
@@ -219,6 +221,11 @@ var table = []Definition{
 		Code: AttachFailed, Severity: Critical,
 		Message: "The network does not route {group} to {node}",
 		Remedy:  "Run the group's `attach` script by hand on {node}, and check its credentials.",
+	},
+	{
+		Code: AttachInProgress, Severity: Critical,
+		Message: "The network is still moving {group} to {node}",
+		Remedy:  "Wait for the provider. If the move has not finished within the `timeout` of `attach`, another node takes over.",
 	},
 	{
 		Code: FenceClosed, Severity: Critical,
@@ -499,6 +506,12 @@ var table = []Definition{
 		Code: VRRPMismatch, Severity: Warning,
 		Message: "A VRRP router outside the cluster is configured differently from {group}",
 		Remedy:  "Use the same VRRP settings on all routers.",
+	},
+	{
+		Code: RestartPending, Severity: Info,
+		Message: "vipd has been replaced on {node}, but the former version is still running",
+		Remedy: "Run `vipctl restart-hold 20s && systemctl restart vipd` on {node}. A witness, or a node that runs a VRRP router, " +
+			"needs only the restart.",
 	},
 	{
 		Code: FenceDisabled, Severity: Warning,

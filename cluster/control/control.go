@@ -72,6 +72,8 @@ type Options struct {
 	IsWitness func() bool
 	// IsBooting reports whether the host is still starting its services. It may be nil.
 	IsBooting func() bool
+	// IsReplaced reports whether another program has been installed in place of this one. It may be nil.
+	IsReplaced func() bool
 	// ScriptDigest is [script.Helper.Digest].
 	ScriptDigest func(ctx context.Context, path string) string
 	// HasAddress reports whether an address is configured on this host.
@@ -107,10 +109,10 @@ type Control struct {
 	// Addresses, virtual routers and hooks.
 	Addresses   *serving.Reconciler
 	Routers     *vrrprouter.Manager
+	Attacher    *hook.Attacher
 	Fallback    *vrrprouter.Fallback
 	Notifier    *hook.Notifier
 	takeovers   *consensus.Syncer
-	attacher    *hook.Attacher
 	scriptFiles *hook.ScriptFiles
 	routed      *hook.RoutingFence
 	routes      *hook.Routes
@@ -255,7 +257,7 @@ func (c *Control) Run(ctx context.Context) error {
 		// Addresses, virtual routers and hooks.
 		c.Addresses.Run, c.Addresses.WatchHost, c.Addresses.TestAsStandby, c.Addresses.RecordUnreleased,
 		c.takeovers.Run, c.Conflicts.Run, c.Routers.Run, c.Fallback.Run,
-		c.routes.Run, c.attacher.Run, c.scriptFiles.Run, c.routed.Run,
+		c.routes.Run, c.Attacher.Run, c.scriptFiles.Run, c.routed.Run,
 		// The clients' connections.
 		c.Connections.Run, c.Tickler.Run, c.Addresses.RedirectStreams,
 		c.Drills.Run,

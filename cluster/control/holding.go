@@ -136,7 +136,7 @@ func (c *Control) addHooks() {
 		Triggers:      []*loop.Topic{c.core.Lease.Changes(), &c.Health.HealthChanged},
 		StatusChanged: &c.Outdated,
 	})
-	c.attacher = hook.NewAttacher(hook.AttacherOptions{
+	c.Attacher = hook.NewAttacher(hook.AttacherOptions{
 		Node:          c.core.Self.Node,
 		Log:           c.options.Log,
 		Clock:         c.options.Clock,
@@ -200,12 +200,8 @@ func (c *Control) reportHolding(report *health.Report) {
 		report.InUse[ip.String()] = c.Health.Cluster().HostOf(mac)
 	}
 
-	attach := c.attacher.Status()
-	report.AttachFailed = map[string]health.AttachFailure{}
-	for group, failure := range attach.Failures {
-		failure.For = time.Since(failure.Since)
-		report.AttachFailed[group] = failure
-	}
+	attach := c.Attacher.Status()
+	report.AttachFailed = attach.Failures
 	report.ServiceFailures = held.ServiceFailures
 	report.FailsOnLoopback = held.FailsOnLoopback
 	report.Flaps = slices.Concat(held.OnProbation, attach.OnProbation)

@@ -15,7 +15,7 @@ import (
 )
 
 // BackupFormat is the newest backup format that this version writes and reads.
-const BackupFormat = 3
+const BackupFormat = 4
 
 // MaxBackupSize is the maximum size of a backup's JSON body, in bytes.
 const MaxBackupSize = 16 << 20

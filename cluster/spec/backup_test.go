@@ -112,9 +112,9 @@ func TestDamagedFileIsRejected(t *testing.T) {
 
 func TestUnknownBackupContentIsRejected(t *testing.T) {
 	b := exampleBackup(t)
-	newer := strings.Replace(string(marshal(t, b)), "backup 3", "backup 4", 1)
+	newer := strings.Replace(string(marshal(t, b)), "backup 4", "backup 5", 1)
 	_, err := parseBackup("f", []byte(newer))
-	if err == nil || !strings.Contains(err.Error(), "format 4, but this vipctl supports up to 3") {
+	if err == nil || !strings.Contains(err.Error(), "format 5, but this vipctl supports up to 4") {
 		t.Errorf("a newer format: %v", err)
 	}
 	unknown := strings.Replace(string(marshal(t, b)), `"made"`, `"make"`, 1)

@@ -96,7 +96,7 @@ func (c *checker) group(path string, g *state.Group) {
 		c.notify(path+".notify", g.Notify)
 	}
 	if g.Attach != nil {
-		c.script(path+".attach", g.Attach)
+		c.script(path+".attach", g.Attach.Script())
 	}
 	c.handover(path, g)
 }

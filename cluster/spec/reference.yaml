@@ -46,7 +46,7 @@ groups:
   # The priority of the nodes that are not listed in priorities. Default: 100
   priority: 100
   # Whether a node with a higher priority takes the group from its holder. A holder whose prepare
-  # script is running is never preempted. Default: true, or false with prepare or service
+  # script is running is never preempted. Default: true, or false with prepare, service or attach
   preempt: true
   # How long a node must have had the higher priority before it preempts. Default: 0s
   preempt_delay: 10s
@@ -134,7 +134,10 @@ groups:
     # 1ms to 1h. Default: 30s
     timeout: 30s
   # Tells the surrounding network, typically a cloud, to route the addresses to the holder.
-  attach: /usr/share/vipd/attach/aws
+  attach:
+    path: /usr/share/vipd/attach/aws
+    # How long a move may take before another host tries. 1s to 1h. Default: 3m
+    timeout: 5m
 
   # --- VRRP ---
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -49,6 +50,9 @@ func TestSpecificationsOfFormerReleases(t *testing.T) {
 			if !strings.Contains(saved.Written, "on_shared_failure") {
 				restoreEarlierDefaults(&parsed)
 			}
+			if !slices.ContainsFunc(parsed.Groups, func(g state.Group) bool { return g.Attach != nil && g.Attach.Timeout != 0 }) {
+				preemptWithAttach(&parsed)
+			}
 			frozen.Equal(t, "the meaning of the "+name+" file", saved.Meaning, parsed)
 		}
 	})
@@ -65,6 +69,13 @@ func restoreEarlierDefaults(s *Spec) {
 		if g.FallsBack() {
 			s.Groups[i].OnSharedFailure = ""
 		}
+	}
+}
+
+// preemptWithAttach undoes the default that changed with command version 6. The changelog has its upgrade step.
+func preemptWithAttach(s *Spec) {
+	for i, g := range s.Groups {
+		s.Groups[i].Preempt = g.Preempt || g.Attach != nil
 	}
 }
 

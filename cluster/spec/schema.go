@@ -18,14 +18,15 @@ const (
 
 // Limits of a specification.
 const (
-	MaxGroups    = 1000 // this and MaxAddresses are the largest sizes that the benchmark runs
-	MaxAddresses = 4000
-	maxLabel     = 15  // IFNAMSIZ without the terminating NUL
-	maxChecks    = 128 // keeps a node's check results within one datagram
-	maxArgs      = 64
-	maxArgBytes  = 128<<10 - 1 // of one argument; Linux runs no program with a longer one
-	maxHops      = 8
-	maxRoutes    = 1024 // routes and rules of all groups together
+	MaxGroups        = 1000 // this and MaxAddresses are the largest sizes that the benchmark runs
+	MaxAddresses     = 4000
+	MaxAttachTimeout = time.Hour
+	maxLabel         = 15  // IFNAMSIZ without the terminating NUL
+	maxChecks        = 128 // keeps a node's check results within one datagram
+	maxArgs          = 64
+	maxArgBytes      = 128<<10 - 1 // of one argument; Linux runs no program with a longer one
+	maxHops          = 8
+	maxRoutes        = 1024 // routes and rules of all groups together
 )
 
 var (
@@ -106,7 +107,7 @@ var rules = Rules{
 	"groups[].priorities": {Min: 0, Max: 254, Remedy: "use 1 to 254, or 0 for a node that never holds the group"},
 	"groups[].preempt": {Default: func(in Ancestors) any {
 		g := Enclosing[state.Group](in)
-		return !g.IsCostlyToMove() || g.Balance
+		return (!g.IsCostlyToMove() && g.Attach == nil) || g.Balance
 	}},
 	"groups[].preempt_delay": {Min: time.Duration(0), Max: 1000 * time.Second, Default: time.Duration(0),
 		Remedy: "use 0s to 1000s"}, // as in keepalived
@@ -145,6 +146,7 @@ var rules = Rules{
 
 	"groups[].vrrp.virtual_mac_name": link,
 
+	"groups[].attach.timeout":    {Min: time.Second, Max: MaxAttachTimeout, Remedy: "use 1s to 1h; the default is 3m"},
 	"groups[].prepare.timeout":   hookTimeout,
 	"groups[].release.timeout":   hookTimeout,
 	"groups[].wait_for_token":    {Default: false},

@@ -42,6 +42,7 @@ groups:
   damping: 1m
   checks: [{name: c6, weight: 1}]
   notify: {any: /n, timeout: 1s}
+  attach: {path: /a, timeout: 1s}
   prepare: {path: /p, timeout: 1s}
   release: {path: /r, timeout: 1s}
   vrrp: {virtual_router_id: 51, version: 3, advert_int: 1s, priority: 100, virtual_mac: true, virtual_mac_name: v0, unicast_peers: [10.0.0.9], min_ttl: 255}

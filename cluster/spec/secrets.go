@@ -48,7 +48,10 @@ func (s Spec) withSecrets(replace func(what string, value []string) []string) Sp
 			}
 			g.Notify = &n
 		}
-		g.Attach = script("attach of group "+g.Name, g.Attach)
+		if g.Attach != nil {
+			g.Attach = new(*g.Attach)
+			g.Attach.Args = script("attach of group "+g.Name, g.Attach.Script()).Args
+		}
 		g.Prepare = hook("prepare of group "+g.Name, g.Prepare)
 		g.Release = hook("release of group "+g.Name, g.Release)
 	}

@@ -84,7 +84,7 @@ func TestDerivedDefaults(t *testing.T) {
 	for text, want := range map[string]state.Group{
 		"- name: a\n  addresses: [10.99.0.1]\n  routed: true\n": {Routed: true, Interface: "lo"},
 		"- name: a\n  interface: eth0\n  addresses: [10.99.0.1]\n  attach: /etc/vipd/scripts/a\n": {Interface: "eth0",
-			Attach: &state.ScriptCheck{Path: "/etc/vipd/scripts/a"}},
+			Attach: &state.Attach{Path: "/etc/vipd/scripts/a"}},
 	} {
 		s, err := Parse("f", []byte("groups:\n"+text))
 		if err != nil {
@@ -92,7 +92,7 @@ func TestDerivedDefaults(t *testing.T) {
 		}
 		want.Name = "a"
 		want.Priority = DefaultPriority
-		want.Preempt = true
+		want.Preempt = want.Attach == nil
 		want.Addresses = []state.Address{{Prefix: netip.MustParsePrefix("10.99.0.1/32"), Interface: want.Interface}}
 		if diff := cmp.Diff([]state.Group{want}, s.Groups, equateAddresses); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
@@ -274,7 +274,7 @@ func drawGroup(t *rapid.T, name string, next *int) state.Group {
 		}
 	}
 	if rapid.Bool().Draw(t, "attach") {
-		g.Attach = &state.ScriptCheck{Path: "/bin/attach"}
+		g.Attach = &state.Attach{Path: "/bin/attach"}
 	}
 	if rapid.Bool().Draw(t, "hooks") {
 		g.Prepare = &state.Hook{Path: "/bin/prepare", Timeout: 30 * time.Second}

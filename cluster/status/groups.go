@@ -39,6 +39,7 @@ var stateFor = map[condition.Code]api.GroupState{
 	condition.VirtualMACBlocked:  api.GroupUnreachable,
 	condition.AddressInUse:       api.GroupUnreachable,
 	condition.AttachFailed:       api.GroupUnreachable,
+	condition.AttachInProgress:   api.GroupUnreachable,
 	condition.FenceClosed:        api.GroupUnreachable,
 	condition.ServiceFailing:     api.GroupDegraded,
 	condition.ServiceUnreachable: api.GroupUnverified,
@@ -212,6 +213,8 @@ func (c *cluster) judgeHolder(g *group) {
 	}
 	c.judgeService(g)
 	switch attach := report.AttachFailed[name]; {
+	case attach.IsMoving:
+		g.add(condition.AttachInProgress, "", attach.Since)
 	case attach.Why != "" && attach.Unsure:
 		g.add(condition.AttachUnverified, attach.Why, attach.Since)
 	case attach.Why != "":

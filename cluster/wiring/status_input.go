@@ -120,6 +120,7 @@ func (m *Member) snapshotPeers(cluster health.Cluster) map[string]status.Peer {
 			// The node's own report lags by a few milliseconds, during which another node may have taken over.
 			report.Holds = m.ActiveGroups()
 			report.Routers = m.Control.Routers.Routers()
+			report.AttachFailed = m.Control.Attacher.Status().Failures
 			peer.ReportIsCurrent = true
 			received = true
 		}

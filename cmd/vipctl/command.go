@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
+	"vipd/cluster/spec"
 )
 
 // command makes cmd send the request *r and print the result, which text formats. The positional arguments are stored
@@ -30,14 +32,19 @@ func command[R api.Request[Out], Out any](
 
 // call sends a request to the daemon, prints its progress messages, and returns the result.
 func call[Out any](ctx context.Context, c *ctl, r api.Request[Out]) (Out, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timeout := time.AfterFunc(c.timeout, func() { cancel(context.DeadlineExceeded) })
+	defer timeout.Stop()
 	doing := "waiting for vipd to respond"
 	client := c.client(func(text string) {
 		if text != doing {
 			fmt.Fprintln(c.stderr, text)
 		}
 		doing = text
+		if strings.HasPrefix(text, api.WaitingForNetwork) && !c.timeoutFlag.Changed {
+			timeout.Reset(spec.MaxAttachTimeout)
+		}
 	})
 	out, err := api.Call(ctx, client, r)
 	if err != nil && ctx.Err() != nil {
@@ -51,7 +58,7 @@ func call[Out any](ctx context.Context, c *ctl, r api.Request[Out]) (Out, error)
 
 // unfinished returns the error for a command that timed out or was interrupted while doing something.
 func (c *ctl) unfinished(ctx context.Context, doing string) error {
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		return fmt.Errorf("timed out after %v (--timeout) while %s", c.timeout, doing)
 	}
 	return fmt.Errorf("interrupted while %s", doing)

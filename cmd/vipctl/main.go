@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"vipd/cluster/api"
 	"vipd/cluster/spec"
@@ -47,10 +48,11 @@ type ctl struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 
-	socket  string
-	format  string // table, json or yaml
-	timeout time.Duration
-	begun   bool // the command line was valid, so a later error is not a usage error
+	socket      string
+	format      string // table, json or yaml
+	timeout     time.Duration
+	timeoutFlag *pflag.Flag
+	begun       bool // the command line was valid, so a later error is not a usage error
 }
 
 func (c *ctl) root() *cobra.Command {
@@ -80,6 +82,7 @@ Exit codes: 0 done; 1 refused, failed, or timed out; 2 wrong usage; 3 vipd is no
 	flags.StringVar(&c.socket, "socket", "", "vipd's socket (default: $VIPD_SOCKET, else "+defaultSocket+")")
 	flags.StringVarP(&c.format, "output", "o", "table", "output `format`: table, json or yaml (durations in nanoseconds)")
 	flags.DurationVar(&c.timeout, "timeout", 30*time.Second, "how long to wait for the result")
+	c.timeoutFlag = flags.Lookup("timeout")
 	root.SetIn(c.stdin)
 	root.SetOut(c.stdout)
 	root.SetErr(c.stderr)
@@ -255,5 +258,5 @@ distribution packages install it.`,
 const specIntroduction = `The specification is a YAML file with the virtual IPs and health checks of the whole cluster.
 vipctl validate checks it, vipctl apply sets it, and vipctl get prints it.
 
-The guides hooks.md and clouds.md in /usr/share/doc/vipd/docs/guides describe when the scripts run,
+The guides hooks.md and clouds.md in share/doc/vipd/docs/guides below /usr or /usr/local describe when the scripts run,
 their environment, and the fencing token.`

@@ -5,22 +5,14 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
-	"vipd/e2e/lab"
-	"vipd/e2e/need"
 )
-
-func TestMain(m *testing.M) { harness.Main(m) }
 
 // region fakes Hetzner Cloud with one floating IP, and identifies servers by their addresses. It delays the first server's
 // request until another server has the address.
@@ -45,7 +37,7 @@ func (r *region) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	case request.Method == http.MethodGet:
 		fmt.Fprintf(w, `{"floating_ips": [{"id": 1, "ip": "10.9.0.100", "server": %s}]}`, r.at)
 	default:
-		fmt.Fprint(w, `{"action": {"status": "running"}}`)
+		fmt.Fprint(w, `{"action": {"status": "success"}}`)
 		if r.first == "" {
 			r.first = server
 		}
@@ -68,36 +60,8 @@ func (r *region) target() string {
 // would stay routed to the dead host.
 func TestLateCallOfFormerHolder(t *testing.T) {
 	t.Parallel()
-	lab.Require(t)
-	need.Tools(t, "curl")
-	dir, err := os.MkdirTemp("/var/lib", "vipd-e2e-clouds") // vipd refuses scripts below a world-writable directory.
-	need.OK(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	need.OK(t, os.Chmod(dir, 0o755))
-	for _, name := range []string{"common", "json.awk", "hetzner"} {
-		need.OK(t, exec.Command("install", "-m", "755", scripts+name, dir).Run())
-	}
-	s := &harness.Scenario{T: t, Timeout: 30 * time.Second,
-		Cluster: harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\nscript_user: root\n"})}
-	host, err := s.Lab.AddHost("cloud")
-	s.Must(err)
-	var listener net.Listener
-	s.Must(host.Do(func() (err error) { listener, err = net.Listen("tcp", host.IPv4.Addr().String()+":80"); return err }))
 	fake := &region{at: "0"}
-	server := &http.Server{Handler: fake, ReadHeaderTimeout: time.Minute}
-	go server.Serve(listener)
-	t.Cleanup(func() { server.Close() })
-	url := "http://" + host.IPv4.Addr().String()
-	s.Must(os.MkdirAll(filepath.Join(dir, "secret"), 0o700))
-	s.Must(os.WriteFile(filepath.Join(dir, "secret", "hetzner"), []byte("token=t api="+url+" metadata="+url), 0o600))
-	s.Must(os.WriteFile(filepath.Join(dir, "attach"),
-		[]byte("#!/bin/sh\nexport VIPD_ATTACH_SETTINGS="+dir+"/secret\nexec "+dir+"/hetzner \"$@\"\n"), 0o755))
-
-	g := harness.Group("web", "10.9.0.100/24")
-	g.Attach = &state.ScriptCheck{Path: filepath.Join(dir, "attach")}
-	g.Probe = false
-	_, err = s.Apply(s.Wait(), g)
-	s.Must(err)
+	s := inCloud(t, fake, "hetzner", "token=t api={URL} metadata={URL}")
 	awaitRoutedToHolder := func() *harness.Node {
 		t.Helper()
 		var holder *harness.Node

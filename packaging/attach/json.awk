@@ -1,59 +1,75 @@
 # Flattens JSON into PATH=VALUE lines, such as servers/0/name=web. Exits with an error if the input is incomplete.
-{ text = text $0 "\n" }
+#
+# Each record ends at a quotation mark, so the records lie inside and outside strings in turn.
+BEGIN { RS = "\"" }
 
-END {
-	depth = 0
-	while (1) {
-		sub(/^[ \t\r\n]+/, "", text)
-		if (text == "")
-			exit depth != 0 || !values
-		c = substr(text, 1, 1)
-		if (c == "{" || c == "[") {
-			values++
-			depth++
-			list[depth] = c == "["
-			key[depth] = list[depth] ? 0 : ""
-			named[depth] = list[depth]
-			text = substr(text, 2)
-		} else if (c == "}" || c == "]") {
-			if (depth-- == 0)
-				exit 1
-			text = substr(text, 2)
-		} else if (c == ",") {
-			if (list[depth])
-				key[depth]++
-			else
-				named[depth] = 0
-			text = substr(text, 2)
-		} else if (c == ":") {
-			named[depth] = 1
-			text = substr(text, 2)
-		} else {
-			if (!match(text, /^"([^"\\]|\\.)*"/) && !match(text, /^[-+.0-9A-Za-z]+/))
-				exit 1
-			word = substr(text, 1, RLENGTH)
-			text = substr(text, RLENGTH + 1)
-			if (c == "\"") {
-				word = substr(word, 2, length(word) - 2)
-				gsub(/\\n/, " ", word)
-				gsub(/\\u003d/, "=", word)
-				gsub(/\\u0026/, "\\&", word)
-				word = unescaped(word)
-			}
-			if (!named[depth]) {
-				key[depth] = word
-				continue
-			}
-			values++
-			path = key[1]
-			for (i = 2; i <= depth; i++)
-				path = path "/" key[i]
-			print path "=" word
-		}
+inString {
+	text = text $0
+	if (match($0, /\\+$/) && RLENGTH % 2) {
+		text = text "\""
+		next
+	}
+	scalar(unescaped(text))
+	text = ""
+	inString = 0
+	next
+}
+
+{
+	gsub(/[][{},:]/, " & ")
+	gsub(/\r/, " ")
+	count = split($0, words, " ")
+	for (w = 1; w <= count; w++)
+		token(words[w])
+	inString = 1
+}
+
+END { exit failed || depth != 0 || !values }
+
+function fail() {
+	failed = 1
+	exit
+}
+
+function token(word) {
+	if (word == "{" || word == "[") {
+		values++
+		depth++
+		named[depth] = list[depth] = word == "["
+		key[depth] = list[depth] ? 0 : ""
+	} else if (word == "}" || word == "]") {
+		if (depth-- == 0)
+			fail()
+	} else if (word == ",") {
+		if (list[depth])
+			key[depth]++
+		else
+			named[depth] = 0
+	} else if (word == ":") {
+		named[depth] = 1
+	} else if (word ~ /^[-+.0-9A-Za-z]+$/) {
+		scalar(word)
+	} else {
+		fail()
 	}
 }
 
+function scalar(word,    path, i) {
+	if (!named[depth]) {
+		key[depth] = word
+		return
+	}
+	values++
+	path = key[1]
+	for (i = 2; i <= depth; i++)
+		path = path "/" key[i]
+	print path "=" word
+}
+
 function unescaped(word,    out, at) {
+	gsub(/\\n/, " ", word)
+	gsub(/\\u003d/, "=", word)
+	gsub(/\\u0026/, "\\&", word)
 	while (at = index(word, "\\")) {
 		out = out substr(word, 1, at - 1) substr(word, at + 1, 1)
 		word = substr(word, at + 2)

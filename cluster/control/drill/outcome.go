@@ -28,7 +28,13 @@ func (r *Runner) observe(ctx context.Context, drill *state.Drill, before health.
 			return hasFailed || !r.isRunning(drill) || isDone(cluster.State), nil
 		}, r.opts.Replica.Commits().Later(), r.opts.Health.Changed.Later())
 	}
-	isServed := func(view *state.State) bool { return allServed(view, drill) }
+	isServed := func(view *state.State) bool {
+		isAttaching := func(group string) bool {
+			a := view.Assignments[group]
+			return a != nil && r.opts.Health.Cluster().Report(a.Holder).IsAttaching(group)
+		}
+		return allServed(view, drill) && !slices.ContainsFunc(drill.Groups, isAttaching)
+	}
 
 	await(ctx, isServed)
 	testing, cancel := context.WithTimeout(ctx, testTime(before.State, drill.Groups))

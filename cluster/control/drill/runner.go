@@ -56,7 +56,7 @@ func Timeout(view *state.State, groups []string) time.Duration {
 // unitStartTimeout is systemd's default for TimeoutStartSec.
 const unitStartTimeout = 90 * time.Second
 
-// startTime returns how long a new holder may take to prepare a group and to start its service.
+// startTime returns how long a new holder may take to prepare a group, to start its service and to attach it.
 func startTime(view *state.State, g *state.Group) (longest time.Duration) {
 	for _, name := range view.ServiceChecks(g) {
 		longest = max(longest, view.Checks[name].StartPeriod)
@@ -67,7 +67,7 @@ func startTime(view *state.State, g *state.Group) (longest time.Duration) {
 	if g.Service != "" {
 		longest += unitStartTimeout
 	}
-	return longest
+	return longest + g.Attach.Limit()
 }
 
 // Options configure a [Runner].

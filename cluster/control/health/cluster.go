@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 
+	"vipd/cluster/condition"
 	"vipd/cluster/control/check"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
@@ -181,13 +182,15 @@ func (c Cluster) HolderOf(group string) (holder string) {
 	return holder
 }
 
-// HolderToTest is HolderOf, except that it returns no other node while this one is cut off from the group's network. A check that
-// failed meanwhile would count against the holder as soon as the link is back. Nor is a holder tested while systemd
-// starts or stops its unit.
+// HolderToTest is HolderOf, except that it returns "" while a check would fail for a reason that says nothing about the service. A
+// check that failed meanwhile would count against the holder afterwards.
 func (c Cluster) HolderToTest(group string) string {
 	holder := c.HolderOf(group)
-	g := c.State.Groups[group]
-	if (holder != c.Self && g != nil && c.Own().IsCutOff(g)) || c.Report(holder).IsChangingUnit(group) {
+	g, own, report := c.State.Groups[group], c.Own(), c.Report(holder)
+	// A host that has a copy of a virtual IP would connect to itself.
+	hasCopy := slices.ContainsFunc(own.Conditions, func(c condition.Condition) bool { return c.Code == condition.ForeignAddress })
+	isBadClient := holder != c.Self && g != nil && (own.IsCutOff(g) || hasCopy || report.IsAttaching(group))
+	if isBadClient || report.IsChangingUnit(group) {
 		return ""
 	}
 	return holder

@@ -152,7 +152,7 @@ type Report struct {
 	InUse map[string]string `json:"in_use,omitempty"`
 	// ServiceFailures has the groups whose service did not work while the node held them.
 	ServiceFailures map[string]ServiceFailure `json:"service_failures,omitempty"`
-	// AttachFailed has the groups that the node holds and whose attach script fails. See [state.Group.Attach].
+	// AttachFailed has the groups that the node holds and that may not be routed to it. See [state.Group.Attach].
 	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
 }
 
@@ -169,6 +169,9 @@ const (
 func (r Report) IsChangingUnit(group string) bool {
 	return slices.Contains([]string{CheckingUnit, StartingUnit, StoppingUnit}, r.Scripts[group])
 }
+
+// IsAttaching reports whether the node is waiting for the network to route a group to it.
+func (r Report) IsAttaching(group string) bool { return r.AttachFailed[group].IsMoving }
 
 // Disk describes the disk of a node's data directory.
 type Disk struct {
@@ -208,9 +211,11 @@ func (s RouterStatus) IsMaster() bool { return s.State == vrrp.Master.String() }
 
 // AttachFailure is why the provider's network may not route a group to its holder.
 type AttachFailure struct {
-	Why    string    `json:"why"`
-	Unsure bool      `json:"unsure,omitempty"` // the script could not find out where the group is routed
-	Since  time.Time `json:"since"`
+	Why    string `json:"why"`
+	Unsure bool   `json:"unsure,omitempty"` // the script could not find out where the group is routed
+	// IsMoving is set if nothing has failed, and the holder is merely waiting for the network.
+	IsMoving bool      `json:"moving,omitempty"`
+	Since    time.Time `json:"since"`
 	// For is the time from Since until the report was composed. Unlike Since, it does not depend on synchronized
 	// clocks.
 	For time.Duration `json:"for,omitempty"`

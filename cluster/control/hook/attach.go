@@ -2,7 +2,6 @@ package hook
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
@@ -18,21 +17,8 @@ import (
 	"vipd/cluster/script"
 )
 
-const (
-	// The interval between two checks doubles from minAttachInterval to maxAttachInterval. A late request of the
-	// previous holder is thus corrected quickly, and a provider's rate limit is respected afterwards.
-	minAttachInterval = time.Second
-	maxAttachInterval = time.Minute
-
-	attachTimeout = 30 * time.Second // for one run of the script
-
-	// attachAttempts is the number of consecutive failures of `attach` after which the node gives the group up. They
-	// take 7 s plus the run time of the script.
-	attachAttempts = 4
-
-	// exitDetached is the exit status by which `check` says that the network routes the group elsewhere.
-	exitDetached = 1
-)
+// checkTimeout limits one run of `check`.
+const checkTimeout = 30 * time.Second
 
 // AttacherOptions configure an [Attacher].
 type AttacherOptions struct {
@@ -58,9 +44,11 @@ type Attacher struct {
 	wake    chan struct{}
 	workers map[string]attachWorker // by group
 
-	mu       sync.Mutex
-	failures map[string]health.AttachFailure // by group that this node serves
-	givenUp  map[string]surrender            // by group
+	mu sync.Mutex
+	// reports has the last result for each group that this node serves. The zero value means that the group is attached.
+	reports     map[string]health.AttachFailure
+	givenUp     map[string]surrender // by group
+	isInherited bool                 // the groups are those that the previous process has left attached
 }
 
 type attachWorker struct {
@@ -71,7 +59,7 @@ type attachWorker struct {
 // surrender records that this node could not attach a group. It counts until an attachment succeeds here, the
 // group's script is changed, or the verdict ends.
 type surrender struct {
-	script    *state.ScriptCheck
+	script    *state.Attach
 	reason    string
 	probation health.Probation
 	isCurrent bool // the node has served the group ever since
@@ -91,11 +79,12 @@ type AttachStatus struct {
 // NewAttacher returns an Attacher that runs no scripts before Run.
 func NewAttacher(opts AttacherOptions) *Attacher {
 	return &Attacher{
-		opts:     opts,
-		wake:     loop.Subscribe(opts.Holder.ActiveChanged(), opts.Replica.Commits().Later()),
-		workers:  map[string]attachWorker{},
-		failures: map[string]health.AttachFailure{},
-		givenUp:  map[string]surrender{},
+		opts:        opts,
+		wake:        loop.Subscribe(opts.Holder.ActiveChanged(), opts.Replica.Commits().Later()),
+		workers:     map[string]attachWorker{},
+		reports:     map[string]health.AttachFailure{},
+		isInherited: opts.Resumed,
+		givenUp:     map[string]surrender{},
 	}
 }
 
@@ -103,45 +92,70 @@ func NewAttacher(opts AttacherOptions) *Attacher {
 func (a *Attacher) Run(ctx context.Context) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
-	inherited := a.opts.Resumed
 	loop.Run(ctx, a.wake, func() time.Duration {
-		active := a.opts.Holder.Active().Groups
-		if active == nil {
-			return time.Hour
+		if active := a.opts.Holder.Active().Groups; active != nil {
+			a.follow(ctx, active, &workers)
 		}
-		groups := a.opts.Replica.View().Groups
-		for name, w := range a.workers {
-			if _, serving := active[name]; !serving || !sameAttachment(w.group, groups[name]) {
-				w.cancel()
-				delete(a.workers, name)
-				a.clearFailure(name)
-			}
-		}
-		for name := range active {
-			g := groups[name]
-			if _, running := a.workers[name]; running || g == nil || g.Attach == nil {
-				continue
-			}
-			ctx, cancel := context.WithCancel(ctx)
-			a.workers[name] = attachWorker{group: g, cancel: cancel}
-			attached := inherited
-			workers.Go(func() { a.keepAttached(ctx, g, attached) })
-		}
-		inherited = false
-		return time.Hour
+		return loop.UntilWoken
 	})
 	return nil
 }
 
-// Status returns the current status.
-func (a *Attacher) Status() AttachStatus {
+// follow runs one worker for each served group that has an attach script.
+func (a *Attacher) follow(ctx context.Context, active map[string]uint64, workers *sync.WaitGroup) {
 	groups := a.opts.Replica.View().Groups
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := AttachStatus{Failures: health.FirstFew(a.failures), Refused: map[string]string{}}
+	for name, w := range a.workers {
+		g := groups[name]
+		stays := active[name] != 0 && g != nil && g.Attach != nil && slices.Equal(w.group.Addresses, g.Addresses)
+		if stays && reflect.DeepEqual(w.group.Attach, g.Attach) {
+			continue
+		}
+		w.cancel()
+		delete(a.workers, name)
+		if !stays || a.reports[name].Why != "" { // A new script does not undo what the previous one has achieved.
+			a.forget(name)
+		}
+	}
+	for name := range active {
+		g := groups[name]
+		if _, running := a.workers[name]; running || g == nil || g.Attach == nil {
+			continue
+		}
+		if a.isInherited {
+			a.reports[name] = health.AttachFailure{}
+		}
+		_, isAttached := a.reports[name]
+		ctx, cancel := context.WithCancel(ctx)
+		a.workers[name] = attachWorker{group: g, cancel: cancel}
+		workers.Go(func() { a.keepAttached(ctx, g, isAttached) })
+	}
+	a.isInherited = false
+}
+
+// Status returns the current status.
+func (a *Attacher) Status() AttachStatus {
+	groups, active := a.opts.Replica.View().Groups, a.opts.Holder.Active().Groups
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s := AttachStatus{Failures: map[string]health.AttachFailure{}, Refused: map[string]string{}}
+	for name := range active {
+		failure, isKnown := a.reports[name]
+		if g := groups[name]; !isKnown && !a.isInherited && g != nil && g.Attach != nil {
+			failure = health.AttachFailure{Why: movingText, IsMoving: true}
+		}
+		if !failure.Since.IsZero() {
+			failure.For = time.Since(failure.Since)
+		}
+		if failure.Why != "" {
+			s.Failures[name] = failure
+		}
+	}
 	// A group that is left out would look healthy, but hundreds of messages would not fit in a report.
-	for name, failure := range a.failures {
-		if _, listed := s.Failures[name]; !listed {
+	detailed := health.FirstFew(s.Failures)
+	for name, failure := range s.Failures {
+		if _, isDetailed := detailed[name]; !isDetailed && !failure.IsMoving {
 			failure.Why = "the attach script fails; the holder's log has the details"
 			s.Failures[name] = failure
 		}
@@ -160,120 +174,81 @@ func (a *Attacher) Status() AttachStatus {
 	return s
 }
 
-// keepAttached checks and corrects the attachment of a group until ctx ends. attached says whether the network is
+// keepAttached checks and corrects the attachment of a group until ctx ends. isAttached says whether the network is
 // known to have routed the group to this host last.
-func (a *Attacher) keepAttached(ctx context.Context, g *state.Group, attached bool) {
-	var failingSince time.Time
-	failedAttempts := 0
-	for interval := minAttachInterval; ; interval = min(2*interval, maxAttachInterval) {
-		exitStatus, checkErr := a.runScript(ctx, g, "check")
-		var attachErr error
-		if checkErr != nil {
-			_, attachErr = a.runScript(ctx, g, "attach")
+func (a *Attacher) keepAttached(ctx context.Context, g *state.Group, isAttached bool) {
+	machine := attachment{timeout: g.Attach.Limit(), isAttached: isAttached}
+	for {
+		if machine.checked(a.runScript(ctx, g, "check", min(checkTimeout, machine.timeout)), time.Now()) {
+			a.record(ctx, g, &machine) // The script may wait for the provider.
+			machine.attempted(a.runScript(ctx, g, "attach", machine.timeout), time.Now())
 		}
-		if checkErr == nil || exitStatus == exitDetached {
-			attached = checkErr == nil
-		}
-		if attachErr == nil {
-			failedAttempts = 0
-		} else {
-			failedAttempts++
-		}
-
-		switch {
-		case checkErr == nil:
-			failingSince = time.Time{}
-			a.recordSuccess(ctx, g)
-		case failingSince.IsZero():
-			// The first failure is normal after a takeover, and providers take a moment to apply a change.
-			failingSince = time.Now()
-			interval = minAttachInterval
-		default:
-			failure := health.AttachFailure{
-				Why: checkErr.Error(), Unsure: exitStatus != exitDetached, Since: failingSince,
-			}
-			if attachErr != nil {
-				failure.Why = attachErr.Error()
-			}
-			// An outage of the provider's API must not move a group that clients can still reach.
-			a.recordFailure(ctx, g, failure, failedAttempts >= attachAttempts && !attached)
-		}
-		if !loop.Sleep(ctx, interval) {
+		a.record(ctx, g, &machine)
+		if !loop.Sleep(ctx, machine.pause()) {
 			return
 		}
 	}
 }
 
-// runScript runs a group's attach script with one more argument. exitStatus is 0 unless the script exited by itself.
-func (a *Attacher) runScript(ctx context.Context, g *state.Group, verb string) (exitStatus int, err error) {
+// runScript runs a group's attach script with one more argument.
+func (a *Attacher) runScript(ctx context.Context, g *state.Group, verb string, timeout time.Duration) error {
 	command := script.Command{
 		Path: g.Attach.Path,
 		Args: slices.Concat(g.Attach.Args, []string{verb}),
 		Env:  groupEnv(a.opts.Node, g),
 	}
-	output, err := runScript(ctx, a.opts.Scripts.Exec, command, attachTimeout)
-	if err == nil {
-		return 0, nil
+	output, err := runScript(ctx, a.opts.Scripts.Exec, command, timeout)
+	if err != nil {
+		return attachError{cause: err, text: fmt.Sprintf("%s %s: %s", g.Attach.Path, verb, script.Summary(err.Error(), output))}
 	}
-	var exit interface{ ExitCode() int }
-	if errors.As(err, &exit) {
-		exitStatus = exit.ExitCode()
-	}
-	return exitStatus, fmt.Errorf("%s %s: %s", g.Attach.Path, verb, script.Summary(err.Error(), output))
+	return nil
 }
 
-// recordSuccess clears all failures of a group. It does nothing if the worker's ctx has ended.
-func (a *Attacher) recordSuccess(ctx context.Context, g *state.Group) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	_, failing := a.failures[g.Name]
-	_, givenUp := a.givenUp[g.Name]
-	if ctx.Err() != nil || (!failing && !givenUp) {
-		return
-	}
-	delete(a.failures, g.Name)
-	delete(a.givenUp, g.Name)
-	a.opts.Log.Info("group is attached to this host", "group", g.Name)
-	a.opts.StatusChanged.Notify()
+// attachError quotes a script's output, and keeps its exit status.
+type attachError struct {
+	cause error
+	text  string
 }
 
-// recordFailure publishes a failure. It does nothing if the worker's ctx has ended.
-func (a *Attacher) recordFailure(ctx context.Context, g *state.Group, failure health.AttachFailure, giveUp bool) {
+func (e attachError) Error() string { return e.text }
+func (e attachError) Unwrap() error { return e.cause }
+
+// record publishes the state of a group. It does nothing if the worker's ctx has ended.
+func (a *Attacher) record(ctx context.Context, g *state.Group, machine *attachment) {
+	failure, givesUp := machine.report()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if ctx.Err() != nil {
+	previous, isKnown := a.reports[g.Name]
+	earlier := a.givenUp[g.Name]
+	if ctx.Err() != nil || (isKnown && previous == failure && (!givesUp || earlier.isCurrent)) {
 		return
 	}
-	if a.failures[g.Name] != failure {
-		a.failures[g.Name] = failure
+	a.reports[g.Name] = failure
+	switch {
+	case failure.Why == "":
+		delete(a.givenUp, g.Name)
+		a.opts.Log.Info("group is attached to this host", "group", g.Name)
+	case failure.IsMoving:
+		a.opts.Log.Info("waiting for the network to route the group to this host", "group", g.Name)
+	default:
 		a.opts.Log.Error("group may not be attached to this host", "group", g.Name, "error", failure.Why)
 	}
-	if giveUp {
+	if givesUp {
 		a.givenUp[g.Name] = surrender{
 			script: g.Attach, reason: "its attach script failed: " + failure.Why, isCurrent: true,
-			probation: a.givenUp[g.Name].probation.Failed(a.opts.Holder.Active().Groups[g.Name], a.opts.Clock.Now()),
+			probation: earlier.probation.Failed(a.opts.Holder.Active().Groups[g.Name], a.opts.Clock.Now()),
 		}
 	}
 	a.opts.StatusChanged.Notify()
 }
 
-// clearFailure ends the current failure of a group whose worker has ended.
-func (a *Attacher) clearFailure(group string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.failures, group)
+// forget ends the current state of a group whose worker has ended. The caller holds mu.
+func (a *Attacher) forget(group string) {
+	delete(a.reports, group)
 	if record := a.givenUp[group]; record.isCurrent {
 		record.isCurrent = false
 		record.probation = record.probation.Extended(a.opts.Clock.Now())
 		a.givenUp[group] = record
 	}
 	a.opts.StatusChanged.Notify()
-}
-
-// sameAttachment reports whether the attach script would be run in the same way for both versions of a group. current
-// is nil if the group has been deleted.
-func sameAttachment(previous, current *state.Group) bool {
-	return current != nil &&
-		reflect.DeepEqual(previous.Attach, current.Attach) &&
-		slices.Equal(previous.Addresses, current.Addresses)
 }

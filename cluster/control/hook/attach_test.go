@@ -3,7 +3,6 @@ package hook
 import (
 	"context"
 	"errors"
-	"os/exec"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -24,6 +23,46 @@ type cloud struct {
 	routedTo    string
 	attachFails bool
 	apiDown     bool
+
+	// A slow provider needs moveTime, and refuses a request meanwhile. Only with showsProgress can `check` see its move.
+	moveTime      time.Duration
+	showsProgress bool
+	isMoving      bool
+	requests      int
+}
+
+// exitStatus is the error of a script that has exited by itself.
+type exitStatus int
+
+func (s exitStatus) Error() string { return "exit status " + strconv.Itoa(int(s)) }
+func (s exitStatus) ExitCode() int { return int(s) }
+
+// beginMove routes the groups to a node after moveTime. The caller holds the lock.
+func (c *cloud) beginMove(to string) {
+	c.isMoving = true
+	time.AfterFunc(c.moveTime, func() { c.locked(func() { c.routedTo, c.isMoving = to, false }) })
+}
+
+func (c *cloud) run(verb string) error {
+	if verb == "attach" {
+		c.requests++
+	}
+	switch {
+	case c.apiDown, verb == "attach" && c.attachFails:
+		return errors.New("not authorized")
+	case verb == "attach" && c.isMoving:
+		return errors.New("locked")
+	case verb == "attach" && c.moveTime > 0:
+		c.beginMove("a")
+		return exitStatus(script.ExitInProgress)
+	case verb == "attach":
+		c.routedTo = "a"
+	case c.isMoving && c.showsProgress:
+		return exitStatus(script.ExitInProgress)
+	case c.routedTo != "a":
+		return exitStatus(exitDetached)
+	}
+	return nil
 }
 
 // virtualClock follows the time of a synctest bubble.
@@ -33,26 +72,16 @@ func (virtualClock) Now() uptime.Instant { return uptime.Instant(time.Now().Unix
 
 // inCloud runs a test in virtual time. The groups are web0, web1 and so on, and are routed to node b at first.
 func inCloud(t *testing.T, groups int, test func(*testing.T, *cloud)) {
-	detached := exec.CommandContext(t.Context(), "false").Run() // exit status 1
 	synctest.Test(t, func(t *testing.T) {
 		var specs []state.Group
 		for i := range groups {
 			g := clustertest.Group("web"+strconv.Itoa(i), "10.0.0."+strconv.Itoa(i+1)+"/24")
-			g.Attach = &state.ScriptCheck{Path: "/attach"}
+			g.Attach = &state.Attach{Path: "/attach"}
 			specs = append(specs, g)
 		}
 		c := &cloud{scene: newScene(t, specs...), routedTo: "b"}
 		c.exec = func(_ context.Context, command script.Command) (output string, err error) {
-			c.locked(func() {
-				switch verb := command.Args[0]; {
-				case c.apiDown, verb == "attach" && c.attachFails:
-					err = errors.New("not authorized")
-				case verb == "attach":
-					c.routedTo = "a"
-				case c.routedTo != "a":
-					err = detached
-				}
-			})
+			c.locked(func() { err = c.run(command.Args[0]) })
 			return "", err
 		}
 		c.Attacher = NewAttacher(AttacherOptions{
@@ -74,6 +103,47 @@ func TestLateRequestOfThePreviousHolderIsCorrected(t *testing.T) {
 		})
 		time.Sleep(2 * minAttachInterval)
 		c.locked(func() { clustertest.Diff(t, "after the late request", "a", c.routedTo) })
+	})
+}
+
+func TestSlowMoveIsRequestedOnce(t *testing.T) {
+	for _, showsProgress := range []bool{false, true} {
+		inCloud(t, 1, func(t *testing.T, c *cloud) {
+			c.moveTime, c.showsProgress = time.Minute, showsProgress
+			c.serve("web0")
+			for range 59 {
+				clustertest.Diff(t, "moving", true, c.Status().Failures["web0"].IsMoving)
+				clustertest.Diff(t, "refused", 0, len(c.Status().Refused))
+				time.Sleep(time.Second)
+			}
+			time.Sleep(maxMovingInterval + 2*time.Second)
+			clustertest.Diff(t, "failures", 0, len(c.Status().Failures))
+			c.locked(func() { clustertest.Diff(t, "requests", 1, c.requests) })
+		})
+	}
+}
+
+func TestMoveOfThePreviousHolderEndsFirst(t *testing.T) {
+	inCloud(t, 1, func(t *testing.T, c *cloud) {
+		c.moveTime, c.showsProgress = time.Minute, true
+		c.locked(func() { c.beginMove("b") })
+		c.serve("web0")
+		time.Sleep(2*time.Minute + 2*maxMovingInterval)
+		clustertest.Diff(t, "problems", 0, len(c.Status().Failures)+len(c.Status().Refused))
+		c.locked(func() { clustertest.Diff(t, "requests", 1, c.requests) })
+	})
+}
+
+func TestMoveThatNeverEndsIsGivenUp(t *testing.T) {
+	inCloud(t, 1, func(t *testing.T, c *cloud) {
+		c.moveTime = time.Hour
+		c.serve("web0")
+		time.Sleep(state.DefaultAttachTimeout + maxMovingInterval)
+		why := "its attach script failed: the move has not finished within 3m0s (/attach check: exit status 1)"
+		clustertest.Diff(t, "refused", why, c.Status().Refused["web0"])
+		c.locked(func() { clustertest.Diff(t, "requests", 1, c.requests) })
+		time.Sleep(time.Hour)
+		clustertest.Diff(t, "problems after its end", 0, len(c.Status().Failures)+len(c.Status().Refused))
 	})
 }
 

@@ -142,7 +142,7 @@ func assignedPaths(view *state.State, reports map[string]health.Report, self str
 		}
 		for name := range report.Holds {
 			group := view.Groups[name]
-			if group == nil || !group.Probe || report.Refused[name] != "" {
+			if group == nil || !group.Probe || report.Refused[name] != "" || report.IsAttaching(name) {
 				continue
 			}
 			for _, address := range group.Addresses {

@@ -90,7 +90,8 @@ func (r *Reconciler) conflicts() []condition.Condition {
 // ForeignAddresses inspects the addresses on this host that vipd did not add.
 //
 // virtual has those that are virtual IPs. They are harmless, because the fence blocks them until this node holds their
-// group. Groups with `guard: arp` are left out, because load balancers need such copies. networks has the subnets of
+// group. Groups with `guard: arp` are left out, because load balancers need such copies. So are the cloud groups that
+// this node serves, because a cloud's agent adds each address that is assigned to the host. networks has the subnets of
 // the other addresses, by interface that some group uses.
 func (r *Reconciler) ForeignAddresses() (virtual []ForeignAddress, networks map[string][]netip.Prefix) {
 	view := r.opts.Health.Cluster().State
@@ -115,7 +116,7 @@ func (r *Reconciler) ForeignAddresses() (virtual []ForeignAddress, networks map[
 			}
 			continue
 		}
-		if g.Guard != state.GuardAll {
+		if g.Guard != state.GuardAll || (g.Attach != nil && r.Active().Groups[g.Name] != 0) {
 			continue
 		}
 		if links == nil {

@@ -44,8 +44,7 @@ type Group struct {
 	Routes  []iproute.Route `json:"routes,omitempty" yaml:",lines"` // installed on the holder
 	Rules   []iproute.Rule  `json:"rules,omitempty" yaml:",lines"`
 	Notify  *Notify         `json:"notify,omitempty"`
-	// Attach is an optional script that directs the surrounding network, typically a cloud's, to the new holder.
-	Attach *ScriptCheck `json:"attach,omitempty"`
+	Attach  *Attach         `json:"attach,omitempty"`
 	// Prepare must succeed on a new holder before that node serves the addresses. It may be nil.
 	Prepare *Hook `json:"prepare,omitempty"`
 	// Release runs on the old holder after that node has stopped serving the addresses. In a planned move, the new holder waits
@@ -220,7 +219,7 @@ func (g *Group) Scripts() map[string]*ScriptCheck {
 		all["notify."+key] = script
 	}
 	if g.Attach != nil {
-		all["attach"] = g.Attach
+		all["attach"] = g.Attach.Script()
 	}
 	if g.Prepare != nil {
 		all["prepare"] = g.Prepare.Script()

@@ -14,7 +14,7 @@ func TestRevisionsAreLimitedInSize(t *testing.T) {
 		for priority := range 6 {
 			g := group("web", "192.0.2.10/24")
 			g.Priority = priority
-			g.Attach = &ScriptCheck{Path: strings.Repeat("x", size)}
+			g.Attach = &Attach{Path: strings.Repeat("x", size)}
 			s = mustApply(t, s, Command{SetGroups: &SetGroups{Groups: []Group{g}, Sign: Sign{Signature: Signature{Revisions: listed}}}})
 			listed = slices.Concat([]RevisionDigest{{Index: s.SpecIndex}}, listed)
 		}

@@ -13,7 +13,7 @@ import (
 // release, every new field or command therefore needs a higher CommandVersion, which [Command.MinVersion] must return
 // for commands that use it. The leader rejects such commands until all members support them. A test enforces this with
 // testdata/fields.txt.
-const CommandVersion = 5
+const CommandVersion = 6
 
 // CheapFenceVersion is the command version from which every release can adopt a fence whose rules depend on the addresses.
 const CheapFenceVersion = 5
@@ -32,6 +32,9 @@ const LinksVersion = 4
 // ServiceVersion is the command version that brought units as services and as checks, manual failback, the keys that tune the
 // hooks, and the previous holder in each assignment.
 const ServiceVersion = 5
+
+// AttachVersion is the command version that brought the timeout of an attach script.
+const AttachVersion = 6
 
 // MinVersion returns the lowest command version that can represent c.
 func (c Command) MinVersion() int {
@@ -60,6 +63,8 @@ func (c Command) MinVersion() int {
 	hasNewHTTP := func(c Check) bool { return c.HTTP != nil && (c.HTTP.Host != "" || c.HTTP.Status == 0) }
 	hasServiceKey := func(g Group) bool { return g.Service != "" || g.Failback != "" || g.WaitForToken || g.SkipLateRelease }
 	switch {
+	case slices.ContainsFunc(set.Groups, func(g Group) bool { return g.Attach != nil && g.Attach.Timeout != 0 }):
+		return AttachVersion
 	case slices.ContainsFunc(set.Groups, hasServiceKey), slices.ContainsFunc(set.Checks, func(c Check) bool { return c.Unit != "" }):
 		return ServiceVersion
 	case slices.ContainsFunc(set.Groups, hasSharedFailure), slices.ContainsFunc(set.Checks, hasNewHTTP):

@@ -54,7 +54,7 @@ groups:
   release: /etc/vipd/scripts/demote
   notify: {master: /etc/vipd/scripts/up}
 - {name: service, interface: eth0, addresses: [192.0.2.19/24], service: haproxy}
-- {name: cloud, interface: eth0, addresses: [192.0.2.13/24], attach: {path: /usr/share/vipd/attach/aws, args: [eu]}}
+- {name: cloud, interface: eth0, addresses: [192.0.2.13/24], attach: {path: /usr/share/vipd/attach/aws, args: [eu], timeout: 5m}}
 - {name: routed, addresses: [192.0.2.14/32], routed: true}
 - {name: fallback, interface: eth0, addresses: [192.0.2.15/24], on_quorum_loss: vrrp}
 - {name: vrrp, interface: eth0, addresses: [192.0.2.16/24], vrrp: {virtual_router_id: 50}}

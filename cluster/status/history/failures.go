@@ -86,7 +86,9 @@ func (f failures) addGroups(view *state.State, node string, report health.Report
 		}
 	}
 	for group, failure := range report.AttachFailed {
-		f.add("group "+group, failure.Why)
+		if !failure.IsMoving {
+			f.add("group "+group, failure.Why)
+		}
 	}
 	for group, failure := range report.ServiceFailures {
 		f.add("group "+group, failure.Why)

@@ -48,7 +48,7 @@ func (l *ScriptLog) end(run *api.HookRun, took time.Duration, output string, err
 	defer l.mu.Unlock()
 	run.Took = took
 	switch {
-	case err == nil:
+	case err == nil, run.Hook == "attach" && script.ExitStatus(err) == script.ExitInProgress:
 		run.Result = api.HookSucceeded
 	case errors.Is(err, context.DeadlineExceeded):
 		run.Result = api.HookFailed

@@ -96,6 +96,7 @@ realtime: true
 # The absolute paths of the directories from which scripts may run, including their subdirectories. The daemon runs no
 # other script, whatever the specification says, and [] allows none. A script and all directories above it must belong
 # to root and must not be writable by anyone else.
+# /usr/share/vipd/attach also stands for /usr/local/share/vipd/attach, which the archive installs.
 script_dirs: [/etc/vipd/scripts, /usr/share/vipd/attach]
 
 # The user in /etc/passwd who runs checks and hooks. Switching users requires CAP_SETUID and CAP_SETGID. Avoid
@@ -164,7 +165,7 @@ log:
 #  mtu: 1500
 #  # How often the driver checks each member's carrier. Default: 100ms, unless arp_interval is set
 #  miimon: 100ms
-#  # Whether the carrier state comes from the network driver (true), or from MII or ethtool (false). Default: true
+#  # Has no effect. The carrier state always comes from the network driver.
 #  use_carrier: true
 #  # How long a link must be up before it is used; a multiple of miimon. Default: 0
 #  up_delay: 200ms
