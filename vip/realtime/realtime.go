@@ -14,6 +14,10 @@ import (
 // realtimePriority is low among real-time tasks, but above every ordinary task.
 const realtimePriority = 10
 
+// ErrNoBudget means that the process has the privilege, and has got the highest ordinary priority instead. A kernel with
+// CONFIG_RT_GROUP_SCHED refuses real-time scheduling in a cgroup that has no real-time budget.
+var ErrNoBudget = errors.New("the cgroup may not use real-time scheduling, so the process runs with nice -20")
+
 // Become switches every thread of this process to SCHED_RR and lowers GOMAXPROCS. It requires CAP_SYS_NICE.
 func Become() error {
 	runtime.GOMAXPROCS(realtimeProcessors(runtime.NumCPU()))
@@ -30,11 +34,13 @@ func realtimeProcessors(cpus int) int {
 
 func scheduleInRealtime() error {
 	err := scheduleAllThreads(&unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: realtimePriority})
-	if err != nil {
-		return fmt.Errorf("request real-time scheduling: %w; "+
-			"grant CAP_SYS_NICE, or set `realtime: false` in the node file", err)
+	switch {
+	case err == nil:
+		return nil
+	case scheduleNormally(strongestNice) == nil:
+		return fmt.Errorf("%w: %w", ErrNoBudget, err)
 	}
-	return nil
+	return fmt.Errorf("request real-time scheduling: %w; grant CAP_SYS_NICE, or set `realtime: false` in the node file", err)
 }
 
 // strongestNice gives a thread about 87 times the CPU share of one with the default nice value; see sched(7).
