@@ -46,6 +46,10 @@ func (c *Control) composeReport() health.Report {
 		report.Conditions = append(report.Conditions, condition.OfNode(condition.WitnessHasSecret, self.Node, ""))
 	}
 
+	if isReplaced := c.options.IsReplaced; isReplaced != nil && isReplaced() {
+		report.Conditions = append(report.Conditions, condition.OfNode(condition.RestartPending, c.core.Self.Node, ""))
+	}
+
 	c.conditions.Stamp(report.Conditions, time.Now())
 	return report
 }

@@ -57,6 +57,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 		Links:           o.Links,
 		IsWitness:       m.Keyring.IsWitness,
 		IsBooting:       o.IsBooting,
+		IsReplaced:      o.IsReplaced,
 		ScriptDigest:    o.ScriptDigest,
 		HasAddress:      o.Network.HasAddress,
 		Dial:            m.Gossip.Links.Dial,

@@ -32,6 +32,8 @@ type Options struct {
 	ScriptDigest func(ctx context.Context, path string) string
 	// IsBooting reports whether the host is still starting its services. It may be nil.
 	IsBooting func() bool
+	// IsReplaced reports whether another program has been installed in place of this one. It may be nil.
+	IsReplaced func() bool
 	// Ready is called once the socket is served.
 	Ready func()
 

@@ -67,6 +67,7 @@ dropped packets are normal when a group moves.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			status, err := c.status(cmd.Context(), wait)
 			if err == nil {
+				status.Conditions = withRestartPending(status, version)
 				view := statusView{Status: status, paint: paintFor(c.stdout), wide: wide, now: time.Now()}
 				err = c.print(status, view.String)
 			}
@@ -83,6 +84,16 @@ dropped packets are normal when a group moves.`,
 	cmd.Flags().BoolVar(&wide, "wide", false,
 		"show all problems, addresses and successors, absolute times, the links and the fence")
 	return cmd
+}
+
+// withRestartPending returns the conditions of a status, with a note if the daemon is not of the installed version. An old daemon
+// cannot say so itself.
+func withRestartPending(status api.Status, installed string) condition.List {
+	if installed == "dev" || installed == status.Version || status.Conditions.Has(condition.RestartPending, status.Node) {
+		return status.Conditions
+	}
+	detail := fmt.Sprintf("the daemon is %s, and vipctl is %s", status.Version, installed)
+	return append(status.Conditions, condition.OfNode(condition.RestartPending, status.Node, detail))
 }
 
 // pluginExitCode returns the exit code of a monitoring plugin for a level.

@@ -70,7 +70,9 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	journal := isJournal(stderr)
 	logger := newLogger(file.Log, level, logOutput, journal)
 	if file.Realtime {
-		if err := realtime.Become(); err != nil {
+		if err := realtime.Become(); errors.Is(err, realtime.ErrNoBudget) {
+			logger.Info("not using real-time scheduling", "reason", err)
+		} else if err != nil {
 			logger.Warn("this node may lose its lease while the host is busy", "error", err)
 		}
 	}
@@ -138,6 +140,12 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	return errors.Join(err, dir.Close())
 }
 
+// isReplaced reports whether the file of this program has been unlinked, as an upgrade does.
+func isReplaced() bool {
+	path, _ := os.Readlink("/proc/self/exe")
+	return strings.HasSuffix(path, " (deleted)")
+}
+
 // keepName fills in the member's stored name if the node file sets none. A node cannot be renamed, so this lets the
 // daemon start after the host name has changed.
 func keepName(file nodefile.File, dir *storage.Dir, log *slog.Logger) (nodefile.File, error) {
@@ -195,6 +203,7 @@ func (d *daemon) options(
 			RuntimeStore: runtimeStoreOf(file),
 			Will:         d.will,
 		},
+		IsReplaced:   isReplaced,
 		Advertise:    file.AdvertisedAt(),
 		Socket:       func() (net.Listener, error) { return api.Listen(file.Socket, access) },
 		Access:       access,
