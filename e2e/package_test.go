@@ -36,7 +36,8 @@ mode /usr/lib/systemd/system/vipd-handover.service 'root:root 644'
 [ ! -e /var/lib/vipd ] || fail 'installation created a data directory'
 vipd --print-reference | cmp - /usr/share/doc/vipd/examples/vipd.yaml
 vipd --check || fail 'vipd --check fails without a node file'
-vipctl status --help >/dev/null
+env -i PATH=/usr/bin:/bin vipctl status --help >/dev/null
+mode /etc/needrestart/conf.d/vipd.conf 'root:root 644'
 man -w vipd vipctl >/dev/null || fail 'no manual pages'
 man vipctl 2>&1 | grep -q 'restart-hold DURATION' || fail 'the manual page lacks commands'
 bash -c '. /usr/share/bash-completion/completions/vipctl' || fail 'the completion is broken'

@@ -32,6 +32,8 @@ overrides:
       postremove: packaging/rpm/postun
 contents:
 - {src: bin/root/usr, dst: /usr, type: tree}
+- {src: ../sbin/vipctl, dst: /usr/bin/vipctl, type: symlink, packager: deb}
+- {src: packaging/needrestart.conf, dst: /etc/needrestart/conf.d/vipd.conf, type: config|noreplace, file_info: {mode: 0644}}
 - {src: bin/root/changelog.gz, dst: /usr/share/doc/vipd/changelog.gz, packager: deb}
 - {src: bin/root/copyright, dst: /usr/share/doc/vipd/copyright, packager: deb}
 - {src: bin/root/lintian-overrides, dst: /usr/share/lintian/overrides/vipd, packager: deb}

@@ -47,7 +47,7 @@ The file is YAML, in the format that vipctl get prints:
   checks:
   - {name: nginx, http: "http://127.0.0.1/"}
 
-man vipd-spec explains every key, and so does /usr/share/doc/vipd/docs/reference.md.
+man vipd-spec explains every key.
 
 If the file has an error, apply prints its line, changes nothing, and exits with 1.`,
 		Example: `  vipctl apply -f vips.yaml

@@ -42,7 +42,8 @@ with its own data directory and ports.
 With HOST, the command starts a container with published ports, so load vipd's container image on
 that machine first. HOST is the name or address at which the members reach the machine, and PORT is
 the first of two consecutive ports, TCP and UDP (default 7956). Without HOST, the command runs vipd
-directly, as any user. The witness must also be able to reach the members.
+directly, as any user. The witness must also be able to reach the members. The manual's page on
+installation has a unit that starts such a witness at boot.
 
 The command contains a single-use token that expires and admits only a witness.`,
 		Example: `  vipctl witness

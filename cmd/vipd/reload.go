@@ -112,6 +112,10 @@ func (d *daemon) logChanges(result api.Reloaded) {
 }
 
 func scriptPolicy(f nodefile.File) (script.Policy, error) {
+	dirs := f.ScriptDirs
+	if slices.Contains(dirs, "/usr/share/vipd/attach") {
+		dirs = append(slices.Clone(dirs), "/usr/local/share/vipd/attach") // The archive has the bundled scripts there.
+	}
 	user, err := f.ScriptCredential()
-	return script.Policy{Dirs: f.ScriptDirs, User: user}, err
+	return script.Policy{Dirs: dirs, User: user}, err
 }
