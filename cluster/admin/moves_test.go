@@ -2,6 +2,7 @@ package admin
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"vipd/cluster/api"
@@ -36,5 +37,12 @@ func TestPlanMove(t *testing.T) {
 	}
 	if _, err := plan("db", "b", false); !errors.Is(err, errNoGroup) {
 		t.Errorf("move of an unknown group: %v", err)
+	}
+}
+
+func TestPauseRefusesALongReason(t *testing.T) {
+	_, err := handler{}.Pause(t.Context(), api.PauseRequest{On: true, Reason: strings.Repeat("ü", 201)}, nil)
+	if err == nil || !strings.Contains(err.Error(), "201 characters; use at most 200") {
+		t.Errorf("got %v", err)
 	}
 }

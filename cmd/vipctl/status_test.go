@@ -157,3 +157,12 @@ func TestColoursDoNotChangeTheColumns(t *testing.T) {
 		t.Errorf("colours change the text:\n%s\nwithout:\n%s", painted, plain)
 	}
 }
+
+func TestNewVipctlNoticesAnOldDaemon(t *testing.T) {
+	status := api.Status{Node: "n1", Version: "1.0.0"}
+	for installed, want := range map[string]int{"1.0.0": 0, "dev": 0, "1.1.0": 1} {
+		if got := withRestartPending(status, installed); len(got) != want {
+			t.Errorf("with vipctl %s, the conditions are %v", installed, got)
+		}
+	}
+}

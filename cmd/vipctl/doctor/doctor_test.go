@@ -102,24 +102,35 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// The suggested command fixes the setting and makes it persistent.
-func TestSysctlRemedy(t *testing.T) {
+// The suggested commands fix the settings, also those of a VLAN.
+func TestSysctlRemedies(t *testing.T) {
 	need.Tools(t, "sysctl")
-	network(t, "10.9.2.1/24")
-	set(t, "a0", "arp_ignore", "8")
+	network(t, "10.9.1.2/24")
+	const vlan = "a0.7"
+	link, err := netlink.LinkByName("a0")
+	need.OK(t, err)
+	need.OK(t, netlink.LinkSetName(link, vlan))
+	h := hostWithGroup()
+	h.Spec.Groups[0].Addresses = []state.Address{
+		{Prefix: netip.MustParsePrefix("10.9.1.100/24"), Interface: vlan}, {Prefix: netip.MustParsePrefix("fd09::1/64"), Interface: vlan},
+	}
+	set(t, vlan, "arp_ignore", "8")
+	set(t, "all", "arp_ignore", "8")
+	set(t, vlan, "rp_filter", "1")
+	need.OK(t, os.WriteFile("/proc/sys/net/ipv6/conf/"+vlan+"/disable_ipv6", []byte("1"), 0))
+	found := h.checkSysctls(t.Context())
+	if len(found) != 5 {
+		t.Errorf("want 5 findings:\n%s", texts(found))
+	}
 	file := filepath.Join(t.TempDir(), "vipd.conf")
-	for _, f := range hostWithGroup().checkSysctls(t.Context()) {
-		if f.Severity != Problem {
-			continue
-		}
-		if out, err := exec.Command("sh",
-			"-c", strings.ReplaceAll(f.Remedy, "/etc/sysctl.d/vipd.conf", file)).CombinedOutput(); err != nil {
+	for _, f := range found {
+		command := strings.ReplaceAll(f.Remedy[strings.Index(f.Remedy, "printf"):], "/etc/sysctl.d/vipd.conf", file)
+		if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil {
 			t.Errorf("%s: %v: %s", f.Remedy, err, out)
 		}
 	}
-	if text, err := os.ReadFile(file); err != nil || string(text) != "net.ipv4.conf.a0.arp_ignore=1\n" ||
-		setting("ipv4", "a0", "arp_ignore") != 1 {
-		t.Errorf("arp_ignore is %d, and the file contains %q, %v", setting("ipv4", "a0", "arp_ignore"), text, err)
+	if left := h.checkSysctls(t.Context()); len(left) > 0 {
+		t.Errorf("after the remedies:\n%s", texts(left))
 	}
 }
 

@@ -24,6 +24,11 @@ func readSysctl(setting string) int {
 	return value
 }
 
+// sysctlKey returns the name of an interface's setting. A dot in the interface's name, as in a VLAN's, is written as a slash.
+func sysctlKey(family, link, name string) string {
+	return "net." + family + ".conf." + strings.ReplaceAll(link, ".", "/") + "." + name
+}
+
 // sysctlCommand returns a command that changes settings, and keeps them after a reboot.
 func sysctlCommand(settings ...string) string {
 	const file = "/etc/sysctl.d/vipd.conf"
@@ -90,16 +95,18 @@ func checkARPIgnore(link string) []Finding {
 	if value < 3 {
 		return nil
 	}
-	where := link
-	if setting("ipv4", "all", "arp_ignore") == value {
-		where = "all"
+	var settings []string
+	for _, where := range []string{"all", link} {
+		if setting("ipv4", where, "arp_ignore") >= 3 {
+			settings = append(settings, sysctlKey("ipv4", where, "arp_ignore")+"=1")
+		}
 	}
 	return []Finding{{
 		Severity: Problem,
 		About:    "sysctl",
 		Text: fmt.Sprintf("arp_ignore is %d on %s: the host does not reply to ARP requests for virtual IPs there",
 			value, link),
-		Remedy: sysctlCommand("net.ipv4.conf." + where + ".arp_ignore=1"),
+		Remedy: sysctlCommand(settings...),
 	}}
 }
 
@@ -136,7 +143,7 @@ func checkRPFilter(link string, own map[string][]netip.Prefix) []Finding {
 		About:    "sysctl",
 		Text: fmt.Sprintf("rp_filter is strict on %s, and the host has several networks: packets from clients are "+
 			"dropped if the route back to them uses another interface", link),
-		Remedy: sysctlCommand("net.ipv4.conf." + link + ".rp_filter=2"),
+		Remedy: sysctlCommand(sysctlKey("ipv4", link, "rp_filter") + "=2"),
 	}}
 }
 
@@ -148,7 +155,7 @@ func (h Host) checkIPv6(link string) []Finding {
 				Severity: Problem,
 				About:    "sysctl",
 				Text:     fmt.Sprintf("IPv6 is disabled on %s, but group %s has %s there", link, u.group, u.prefix),
-				Remedy:   sysctlCommand("net.ipv6.conf." + link + ".disable_ipv6=0"),
+				Remedy:   sysctlCommand(sysctlKey("ipv6", link, "disable_ipv6") + "=0"),
 			}}
 		}
 	}
