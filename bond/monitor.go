@@ -286,7 +286,8 @@ func (m *Monitor) update(now stack) (changed bool, moved []string) {
 			after = Status{Name: name}
 		}
 		m.noteCarrier(name, known, before.Carrier, after.Carrier)
-		if !known {
+		// Only bonds and teams are read unasked, so any other link that is missing is merely not watched any more.
+		if !known || (!ok && !hasMembers(before.Kind)) {
 			changed = true
 			continue
 		}

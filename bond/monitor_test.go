@@ -2,6 +2,7 @@ package bond
 
 import (
 	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -142,5 +143,15 @@ func TestMissingMembers(t *testing.T) {
 	want := "missing members: eth1; once they exist, add them with `vipctl bond apply`"
 	if got := missingMembers(cfg, status); got != want {
 		t.Errorf("missingMembers = %q, want %q", got, want)
+	}
+}
+
+func TestUnwatchedLinkIsNotRemoved(t *testing.T) {
+	var log strings.Builder
+	m := NewMonitor(slog.New(slog.NewTextHandler(&log, nil)), NoLinks)
+	m.update(stack{"eth0": {Name: "eth0", Exists: true, Carrier: true}})
+	m.update(stack{})
+	if log.Len() > 0 {
+		t.Errorf("the log says: %s", &log)
 	}
 }
