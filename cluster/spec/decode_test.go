@@ -135,7 +135,7 @@ func TestDecodeRejects(t *testing.T) {
 		{"two documents", "name: a\n---\nname: b\n",
 			"f:2: a second document begins here: remove the `---` line, or put the rest into a file of its own"},
 		{"not UTF-8", "port: 1\nname: \xff\n", "f:2: name: this is not UTF-8 text: save the file as UTF-8"},
-		{"zero bytes", "port: 1\nname: \x00\n", "f:1: invalid YAML: control characters are not allowed"},
+		{"zero bytes", "port: 1\nname: \x00\n", "f:2: the line contains a zero byte, as UTF-16 without a byte order mark or UTF-32 does: save the file as UTF-8"},
 		{"cyclic alias", "tags: &t [*t]\n", "f:1: tags[0]: a list is not a string: write a single value"},
 	}
 	for _, tt := range tests {

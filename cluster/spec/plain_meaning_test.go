@@ -60,6 +60,11 @@ func TestAmbiguousFilesNameTheCause(t *testing.T) {
 	for _, tt := range []struct{ clean, typed, want string }{
 		{"\n  priority", "\n\u00a0\u00a0priority", "f:5: the line contains a no-break space (U+00A0)"},
 		{"eth0", "eth0\u200b", "f:3: groups[0].interface: the line contains a zero-width space (U+200B)"},
+		{"eth0", "eth0\ufe0f", "an invisible character (U+FE0F)"},
+		{"eth0", "\u0435th0", `"\u0435th0" is not an interface name`},
+		{"eth0", "eth0\x1a", "f:3: the line contains a control character (U+001A)"},
+		{"eth0", "e\x00t\x00", "f:3: the line contains a zero byte"},
+		{"- name", "\u2013 name", "f:2: the line begins with U+2013"},
 		{"guard", "\u2060guard", "the line contains an invisible character (U+2060)"},
 		{"guard: ", "guard:\u00a0", "f:8: the line contains a no-break space"},
 		{`"0111"`, "\"f\xfcr\"", "auth_pass: this is not UTF-8 text"},

@@ -122,7 +122,7 @@ func (b Bound) Check(value any) error {
 	case b.OneOf != nil && !slices.Contains(b.choices(), text):
 		return Problem{Text: Quoted(text) + " is not a valid choice", Remedy: b.remedy()}
 	case b.Pattern != nil && (isTooLong || !b.Pattern.MatchString(text)):
-		return Problem{Text: fmt.Sprintf("%q is not %s", Short(text), b.What), Remedy: b.Remedy}
+		return Problem{Text: fmt.Sprintf("%+q is not %s", Short(text), b.What), Remedy: b.Remedy}
 	case b.Min != nil && (number(value) < number(b.Min) || number(value) > number(b.Max)):
 		return Problem{Text: text + " is out of range", Remedy: b.remedy()}
 	}

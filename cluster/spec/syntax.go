@@ -22,7 +22,7 @@ func (d *Document) parse(data []byte) (root *yaml.Node) {
 		d.AddError("", err)
 		return nil
 	case countYAMLEntries(text) > maxYAMLEntries:
-		d.Add("", fmt.Sprintf("the file has more than %d entries", maxYAMLEntries), "use fewer values")
+		d.Add("", fmt.Sprintf("the file has more than %d entries", maxYAMLEntries), fmt.Sprintf("use fewer values, and at most %d groups", MaxGroups))
 		return nil
 	}
 	for parser := yaml.NewDecoder(strings.NewReader(text)); ; {
@@ -64,7 +64,7 @@ func (d *Document) addSyntaxError(text string, err error) {
 			tab = Problem{Text: "a tab indents this line", Remedy: "indent with spaces"}
 		}
 		beforeComment, _, _ := strings.Cut(line, "#")
-		if cause := cmp.Or(tab, checkVisible(beforeComment)); cause != nil {
+		if cause := cmp.Or(tab, checkControl(line), checkVisible(beforeComment), checkDash(line)); cause != nil {
 			d.lines[""] = i
 			d.AddError("", cause)
 			return

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	encodings "golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -22,9 +23,9 @@ var characterNames = map[rune]string{
 	'\ufeff': "a byte order mark",
 }
 
-// IsInvisible reports whether c is a non-ASCII space or a formatting character.
+// IsInvisible reports whether c is a non-ASCII space, a formatting character or a variation selector.
 func IsInvisible(c rune) bool {
-	return c > unicode.MaxASCII && (unicode.IsSpace(c) || unicode.Is(unicode.Cf, c))
+	return c > unicode.MaxASCII && (unicode.IsSpace(c) || unicode.In(c, unicode.Cf, unicode.Variation_Selector))
 }
 
 // checkVisible returns a Problem that names the first invisible character of a text, if there is one.
@@ -38,6 +39,27 @@ func checkVisible(text string) error {
 			name = "an invisible character"
 		}
 		return Problem{Text: fmt.Sprintf("the line contains %s (%U)", name, c), Remedy: "retype it; it was probably pasted from a web page"}
+	}
+	return nil
+}
+
+// checkControl returns a Problem that names the first control character of a line, which YAML does not allow even in a comment.
+func checkControl(line string) error {
+	for _, c := range line {
+		switch {
+		case c == 0:
+			return Problem{Text: "the line contains a zero byte, as UTF-16 without a byte order mark or UTF-32 does", Remedy: "save the file as UTF-8"}
+		case unicode.IsControl(c) && !unicode.IsSpace(c):
+			return Problem{Text: fmt.Sprintf("the line contains a control character (%U)", c), Remedy: "delete it"}
+		}
+	}
+	return nil
+}
+
+// checkDash returns a Problem if a line begins with a typographic dash, into which a word processor turns the hyphen of a list.
+func checkDash(line string) error {
+	if c, _ := utf8.DecodeRuneInString(strings.TrimSpace(line)); c != '-' && (unicode.Is(unicode.Dash, c) || c == '•') {
+		return Problem{Text: fmt.Sprintf("the line begins with %#U", c), Remedy: "write a plain `-`"}
 	}
 	return nil
 }

@@ -39,12 +39,17 @@ func parseAddress(text string) (any, error) {
 	return ip, nil
 }
 
+var paddedOctet = regexp.MustCompile(`^(\d+\.){0,3}0\d+([./]|$)`)
+
 // parsePrefix parses an address in CIDR notation. Without a prefix length it assumes /32 or /128.
 func parsePrefix(text string) (any, error) {
 	if ip, err := netip.ParseAddr(text); err == nil && ip.Zone() == "" {
 		return netip.PrefixFrom(ip, ip.BitLen()), nil
 	}
 	p, err := netip.ParsePrefix(text)
+	if err != nil && paddedOctet.MatchString(text) {
+		return nil, Problem{Text: Quoted(text) + " has a leading zero, which some programs read as octal", Remedy: "remove it"}
+	}
 	if err != nil {
 		return nil, Problem{
 			Text: Quoted(text) + " is not an address", Remedy: "write it as 192.168.1.100/24 or 2001:db8::100/64",
@@ -104,7 +109,7 @@ func Short(text string) string {
 func Quoted(text string) string {
 	text = Short(text)
 	if text == "" || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return strconv.Quote(text)
+		return strconv.QuoteToASCII(text) // A letter of another alphabet can look like a Latin one.
 	}
 	return text
 }
