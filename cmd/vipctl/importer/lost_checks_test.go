@@ -22,7 +22,7 @@ func TestChecksThatNeedKeepalivedAreReported(t *testing.T) {
 	dir := write(t, map[string]string{"asks": "#!/bin/sh\nps -C keepalived --no-header\n", "harmless": "grep -q up /etc/keepalived/state\n"})
 	for _, command := range []string{
 		"killall -0 keepalived", "/usr/bin/pgrep keepalived", "systemctl is-active keepalived.service", "/usr/bin/test -e /run/keepalived.pid",
-		dir + "/asks",
+		"/etc/init.d/keepalived status", "/usr/bin/pgrep -f /usr/sbin/keepalived", "/bin/sh -c 'ps ax | grep -q [k]eepalived'", dir + "/asks",
 	} {
 		expect(t, importText(t, checking(command)), warning)
 	}
@@ -34,8 +34,11 @@ func TestChecksThatNeedKeepalivedAreReported(t *testing.T) {
 
 func TestShellSyntaxIsReportedAnywhere(t *testing.T) {
 	const warning = "keepalived uses no shell"
-	for _, rest := range []string{"a|grep b", "a;b", "a&&b", "a>/dev/null", "$(hostname)", "`hostname`", "a</etc/hosts", "$HOME/a"} {
+	for _, rest := range []string{"a|grep b", "a;b", "a&&b", "a>/dev/null", "$(hostname)", "`hostname`", "a</etc/hosts", "$HOME/a", "/etc/hos*"} {
 		expect(t, importText(t, checking("/bin/chk "+rest)), warning)
+	}
+	for _, command := range []string{"A=1 /bin/true", "! /bin/false", "exit 0", "[[ -d /run ]]", "command -v sh"} {
+		expect(t, importText(t, checking(command)), warning)
 	}
 	for _, rest := range []string{"-c 'a|b'", "http://localhost/?a=1&b=2"} {
 		expect(t, importText(t, checking("/bin/chk "+rest)), "!"+warning)

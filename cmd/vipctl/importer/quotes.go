@@ -83,12 +83,17 @@ func (r *reader) command(d *directive) (command, user []string, ok bool) {
 		r.warn(d.line, "keepalived uses no shell, so it passes %s as an argument to %s; "+
 			"write a script for the whole command", strings.TrimSpace(syntax), command[0])
 	}
+	if shellOnly.MatchString(command[0]) {
+		r.warn(d.line, "keepalived uses no shell, and %s is not a program; write a script for the whole command", command[0])
+	}
 	return command, line[2:], true
 }
 
 var (
-	// shellSyntax matches operators, redirections and substitutions. An & within a word is more likely part of a URL.
-	shellSyntax = regexp.MustCompile(`\|\|?|&&|[12&]?>\S*|&(?:\s|$)|[;<` + "`" + `]|\$[({\w]\S*`)
+	// shellSyntax matches operators, redirections, substitutions and wildcards. An & within a word is more likely part of a URL.
+	shellSyntax = regexp.MustCompile(`\|\|?|&&|[12&]?>\S*|&(?:\s|$)|[;<` + "`" + `]|\$[({\w]\S*|/\S*\*\S*`)
+	// shellOnly matches a first word that only a shell understands: an assignment, a keyword, or a built-in command without a program.
+	shellOnly = regexp.MustCompile(`^(?:\w+=.*|[!.:({]|\[\[|if|for|while|until|case|exit|exec|eval|command|type|cd|source|export|set)$`)
 	// quotedText matches text to which a shell would give no meaning, or that is passed to a shell.
 	quotedText = regexp.MustCompile(`\\.|'[^']*'|"[^"]*"`)
 )
