@@ -133,6 +133,7 @@ func (v VirtualMAC) configure() error {
 		{"ipv6/conf/" + name + "/addr_gen_mode", "1"},
 		{"ipv6/conf/" + name + "/accept_ra", "0"},
 		{"ipv4/conf/" + name + "/arp_ignore", "1"},
+		{"ipv4/conf/" + name + "/arp_filter", "0"}, // The route to a neighbour leads through the parent.
 		{"ipv4/conf/" + name + "/rp_filter", reversePath()},
 	} {
 		path := filepath.Join(sysctls, s.setting)

@@ -194,7 +194,7 @@ var table = []Definition{
 		Code: VirtualMACBlocked, Severity: Critical,
 		Message: "Clients cannot reach the virtual MAC address of {group} on {node}",
 		Remedy: "Allow the MAC address (VMware: forged transmits and MAC address changes; Hyper-V: MAC address " +
-			"spoofing; switches: port security), or remove `virtual_mac` from the group.",
+			"spoofing; switches: port security), or remove `virtual_mac` from the group. `vipctl doctor` checks the host's sysctls.",
 	},
 	{
 		Code: ServiceFailing, Severity: Critical,

@@ -141,6 +141,7 @@ func TestSettingsOfVirtualMACAreRestored(t *testing.T) {
 		within        time.Duration
 	}{
 		{"vrrp.51/rp_filter", "1", time.Second},
+		{"vrrp.51/arp_filter", "1", 7 * time.Second},
 		{"eth0/arp_ignore", "0", 7 * time.Second},
 	} {
 		path := "/proc/sys/net/ipv4/conf/" + setting.path

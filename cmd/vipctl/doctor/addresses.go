@@ -10,15 +10,16 @@ import (
 	"slices"
 
 	"vipd/vip/announce"
+	"vipd/vrrp"
 )
 
-// addresses returns the host's IPv4 networks by interface, without loopback.
+// addresses returns the host's IPv4 networks by interface, without loopback and virtual MAC interfaces.
 func addresses() map[string][]netip.Prefix {
 	found := map[string][]netip.Prefix{}
 	all, _ := net.Interfaces()
 	for _, ifi := range all {
 		list, err := ifi.Addrs()
-		if err != nil || ifi.Flags&net.FlagLoopback != 0 {
+		if err != nil || ifi.Flags&net.FlagLoopback != 0 || vrrp.IsVirtualMAC(ifi.HardwareAddr) {
 			continue
 		}
 		for _, a := range list {

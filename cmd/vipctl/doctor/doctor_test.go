@@ -117,10 +117,12 @@ func TestSysctlRemedies(t *testing.T) {
 	set(t, vlan, "arp_ignore", "8")
 	set(t, "all", "arp_ignore", "8")
 	set(t, vlan, "rp_filter", "1")
+	set(t, "all", "arp_filter", "1")
+	h.Spec.Groups[0].VRRP = &state.VRRP{VirtualMAC: true}
 	need.OK(t, os.WriteFile("/proc/sys/net/ipv6/conf/"+vlan+"/disable_ipv6", []byte("1"), 0))
 	found := h.checkSysctls(t.Context())
-	if len(found) != 5 {
-		t.Errorf("want 5 findings:\n%s", texts(found))
+	if len(found) != 6 {
+		t.Errorf("want 6 findings:\n%s", texts(found))
 	}
 	file := filepath.Join(t.TempDir(), "vipd.conf")
 	for _, f := range found {

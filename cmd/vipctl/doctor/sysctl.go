@@ -3,11 +3,14 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
+
+	"vipd/cluster/core/state"
 )
 
 // setting reads an interface's setting in /proc/sys/net, or returns -1 if it does not exist. Tests change real settings
@@ -76,6 +79,7 @@ func (h Host) checkSysctls(context.Context) []Finding {
 		found = append(found, checkRPFilter(link, own)...)
 		found = append(found, h.checkIPv6(link)...)
 	}
+	found = append(found, h.checkARPFilter()...)
 	if readSysctl("ipv4/ip_nonlocal_bind") == 0 && len(h.virtualIPs()) > 0 {
 		remedy := sysctlCommand("net.ipv4.ip_nonlocal_bind=1", "net.ipv6.ip_nonlocal_bind=1")
 		found = append(found, Finding{
@@ -107,6 +111,24 @@ func checkARPIgnore(link string) []Finding {
 		Text: fmt.Sprintf("arp_ignore is %d on %s: the host does not reply to ARP requests for virtual IPs there",
 			value, link),
 		Remedy: sysctlCommand(settings...),
+	}}
+}
+
+// checkARPFilter reports the one setting of virtual MAC interfaces that vipd cannot override.
+func (h Host) checkARPFilter() []Finding {
+	usesVirtualMAC := func(g state.Group) bool { return g.VRRP != nil && g.VRRP.VirtualMAC }
+	if setting("ipv4", "all", "arp_filter") < 1 || h.Spec == nil || !slices.ContainsFunc(h.Spec.Groups, usesVirtualMAC) {
+		return nil
+	}
+	settings := []string{"net.ipv4.conf.all.arp_filter=0", "net.ipv4.conf.default.arp_filter=1"}
+	for _, link := range slices.Sorted(maps.Keys(addresses())) {
+		settings = append(settings, sysctlKey("ipv4", link, "arp_filter")+"=1")
+	}
+	return []Finding{{
+		Severity: Problem,
+		About:    "sysctl",
+		Text:     "arp_filter is set for all interfaces: a virtual MAC interface does not reply to ARP requests",
+		Remedy:   sysctlCommand(settings...),
 	}}
 }
 
