@@ -41,6 +41,11 @@ func (h handler) RestartHold(
 	for group := range own.Routers {
 		request.vrrpGroup = group
 	}
+	for group := range own.AttachFailed {
+		if own.IsAttaching(group) { // The next process would take the group for attached.
+			return api.RestartHoldResult{}, fmt.Errorf("the network is still moving %s to this host; try again when that has ended", group)
+		}
+	}
 	if err := request.validate(); err != nil {
 		return api.RestartHoldResult{}, err
 	}

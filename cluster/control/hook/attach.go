@@ -165,6 +165,7 @@ func (a *Attacher) Status() AttachStatus {
 		switch g := groups[name]; {
 		case g == nil || !reflect.DeepEqual(g.Attach, record.script):
 			delete(a.givenUp, name)
+		case !record.isCurrent && active[name] != 0: // The node is trying again, which may take the provider some time.
 		case record.isCurrent || record.probation.HasVerdict(g, now):
 			s.Refused[name] = record.reason
 		case record.probation.IsWaiting(g, now):
@@ -215,7 +216,7 @@ func (e attachError) Unwrap() error { return e.cause }
 
 // record publishes the state of a group. It does nothing if the worker's ctx has ended.
 func (a *Attacher) record(ctx context.Context, g *state.Group, machine *attachment) {
-	failure, givesUp := machine.report()
+	failure, givesUp := machine.report(), machine.givesUp()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	previous, isKnown := a.reports[g.Name]

@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -28,6 +29,7 @@ type cloud struct {
 	moveTime      time.Duration
 	showsProgress bool
 	isMoving      bool
+	movesTo       string // set if a move fails
 	requests      int
 }
 
@@ -53,7 +55,7 @@ func (c *cloud) run(verb string) error {
 	case verb == "attach" && c.isMoving:
 		return errors.New("locked")
 	case verb == "attach" && c.moveTime > 0:
-		c.beginMove("a")
+		c.beginMove(cmp.Or(c.movesTo, "a"))
 		return exitStatus(script.ExitInProgress)
 	case verb == "attach":
 		c.routedTo = "a"
@@ -125,12 +127,31 @@ func TestSlowMoveIsRequestedOnce(t *testing.T) {
 
 func TestMoveOfThePreviousHolderEndsFirst(t *testing.T) {
 	inCloud(t, 1, func(t *testing.T, c *cloud) {
-		c.moveTime, c.showsProgress = time.Minute, true
+		c.moveTime, c.showsProgress = 2*time.Minute, true // Both moves together take longer than the timeout.
 		c.locked(func() { c.beginMove("b") })
 		c.serve("web0")
-		time.Sleep(2*time.Minute + 2*maxMovingInterval)
+		time.Sleep(4 * time.Minute)
+		clustertest.Diff(t, "refused", 0, len(c.Status().Refused))
+		time.Sleep(2 * maxMovingInterval)
 		clustertest.Diff(t, "problems", 0, len(c.Status().Failures)+len(c.Status().Refused))
 		c.locked(func() { clustertest.Diff(t, "requests", 1, c.requests) })
+	})
+}
+
+func TestFailedMovesAreCounted(t *testing.T) {
+	inCloud(t, 1, func(t *testing.T, c *cloud) {
+		c.moveTime, c.showsProgress, c.movesTo = 10*time.Second, true, "b"
+		c.serve("web0")
+		time.Sleep(15 * time.Second)
+		clustertest.Diff(t, "moving", false, c.Status().Failures["web0"].IsMoving)
+		for len(c.Status().Refused) == 0 {
+			time.Sleep(time.Second)
+		}
+		c.locked(func() { clustertest.Diff(t, "requests", attachAttempts, c.requests) })
+
+		c.serve()
+		c.serve("web0") // A drill may test the node again at once.
+		clustertest.Diff(t, "refused during the next attempt", 0, len(c.Status().Refused))
 	})
 }
 

@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -16,7 +17,7 @@ const (
 	// maxMovingInterval applies while the provider moves the group, so that status follows soon after its end.
 	maxMovingInterval = 4 * time.Second
 
-	// attachAttempts is the number of consecutive failures of `attach` after which the node gives the group up. They
+	// attachAttempts is the number of consecutive failures of `attach`, or of its move, after which the node gives the group up. They
 	// take 7 s plus the run time of the script.
 	attachAttempts = 4
 
@@ -36,12 +37,14 @@ type attachment struct {
 	interval   time.Duration
 
 	failingSince   time.Time // zero while `check` passes
+	acceptedAt     time.Time // of the first request since then; the provider may have had to finish another host's move first
 	checkErr       error
 	attachErr      error
 	failedChecks   int
 	failedAttempts int
 	requestedAt    time.Time // zero unless `attach` has left a move in progress
 	isBusy         bool      // `check` has seen a move, and not yet its end
+	failedMoves    int       // the accepted requests that have ended without the group
 	isOverdue      bool
 }
 
@@ -60,9 +63,14 @@ func (a *attachment) checked(err error, now time.Time) (shouldAttach bool) {
 	status := script.ExitStatus(err)
 	isConclusive := status == exitDetached || status == script.ExitInProgress
 	if a.failingSince.IsZero() || (a.isAttached && isConclusive) {
-		a.failingSince, a.interval = now, minAttachInterval
+		a.failingSince, a.acceptedAt, a.interval = now, time.Time{}, minAttachInterval
 	}
-	if (a.isBusy && status == exitDetached) || now.Sub(a.requestedAt) >= a.timeout {
+	hadGivenUp := a.givesUp()
+	hasEnded := a.isBusy && status == exitDetached && !a.requestedAt.IsZero()
+	if hasEnded {
+		a.failedMoves++
+	}
+	if hasEnded || now.Sub(a.requestedAt) >= a.timeout {
 		a.requestedAt = time.Time{}
 	}
 	if isConclusive {
@@ -71,8 +79,8 @@ func (a *attachment) checked(err error, now time.Time) (shouldAttach bool) {
 	if a.isBusy {
 		a.attachErr = nil // The provider has refused the request because it was not ready for it.
 	}
-	if !a.isAttached && !a.isOverdue && now.Sub(a.failingSince) >= a.timeout {
-		a.isOverdue = true
+	a.isOverdue = a.isOverdue || (!a.isAttached && now.Sub(cmp.Or(a.acceptedAt, a.failingSince)) >= a.timeout)
+	if a.givesUp() && !hadGivenUp {
 		return false // A further request would only delay that of the next holder.
 	}
 	return status != script.ExitInProgress && a.requestedAt.IsZero()
@@ -86,8 +94,14 @@ func (a *attachment) attempted(err error, now time.Time) {
 	a.attachErr = err
 	a.failedAttempts++
 	if err == nil {
-		a.failedAttempts = 0
+		a.failedAttempts, a.acceptedAt = 0, cmp.Or(a.acceptedAt, now)
 	}
+}
+
+// givesUp reports whether any other node should take the group. An outage of the provider's API must not move a group that clients can
+// still reach.
+func (a *attachment) givesUp() bool {
+	return a.isOverdue || (a.failedAttempts+a.failedMoves >= attachAttempts && !a.isAttached)
 }
 
 // pause returns the time until the next check.
@@ -98,8 +112,8 @@ func (a *attachment) pause() time.Duration {
 	return a.interval
 }
 
-// report returns what is wrong, or the zero value. givesUp says that any other node should take the group.
-func (a *attachment) report() (failure health.AttachFailure, givesUp bool) {
+// report returns what is wrong, or the zero value.
+func (a *attachment) report() (failure health.AttachFailure) {
 	// The first failure is normal after a takeover, and may be a single lost request otherwise.
 	isRepeated := a.failedChecks > 1
 	status := script.ExitStatus(a.checkErr)
@@ -113,13 +127,14 @@ func (a *attachment) report() (failure health.AttachFailure, givesUp bool) {
 		failure.Why, failure.Unsure = a.checkErr.Error(), true
 	case a.isOverdue:
 		failure.Why = fmt.Sprintf("the move has not finished within %v (%v)", a.timeout, a.checkErr)
+	case a.failedMoves > 0:
+		failure.Why = "the provider has accepted a move, but has not carried it out"
 	case a.isAttached:
-		return health.AttachFailure{}, false
+		return health.AttachFailure{}
 	default:
 		failure.Why, failure.IsMoving = movingText, true
 	}
-	// An outage of the provider's API must not move a group that clients can still reach.
-	return failure, a.isOverdue || (a.failedAttempts >= attachAttempts && !a.isAttached)
+	return failure
 }
 
 const movingText = "the move is in progress"
