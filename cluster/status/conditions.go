@@ -271,7 +271,7 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 			add(condition.FramesLost, "on "+iface+", although the other hosts exchange theirs")
 		case report.Degraded[iface].Missing > 0:
 			add(condition.BondDegraded, report.Degraded[iface].Why)
-		case slices.Contains(report.LosesFrames, iface):
+		case slices.Contains(report.LosesFrames, iface) && !c.hasBadCableOn(iface):
 			add(condition.FramesLost, "on "+iface+", where the fault may also be that of another host or of the switch")
 		}
 	}
@@ -364,4 +364,9 @@ func NarrowerSubnet(address netip.Prefix, subnets []netip.Prefix) (netip.Prefix,
 		}
 	}
 	return widest, widest.IsValid() && widest.Bits() > address.Bits()
+}
+
+// hasBadCableOn reports whether some node knows that it alone loses frames on an interface, which explains the others' losses.
+func (c *cluster) hasBadCableOn(iface string) bool {
+	return slices.ContainsFunc(c.nodeNames, func(node string) bool { return slices.Contains(c.report(node).BadCables, iface) })
 }

@@ -587,6 +587,25 @@ func TestPreemptionEndsAtADeadService(t *testing.T) {
 	})
 }
 
+// Once a standby is known to lose frames, it alone is named, and no drain moves a group there.
+func TestDrainIsRefusedWhileTheStandbyLosesFrames(t *testing.T) {
+	Play(t, withWitness(serviceNetwork, web()), func(w *World) {
+		w.judgeOnlySafety()
+		a := w.Host("a")
+		w.DamageCable(w.Host("b"), serviceNetwork, 0.4)
+		w.Within(time.Minute, "b is singled out", func() bool { return warns(a, condition.FramesLost, "the other hosts exchange") })
+		for range 120 {
+			w.Sleep(500 * time.Millisecond)
+			if try(a, api.DrainRequest{Node: "a", On: true, DryRun: true}) {
+				w.Fail("a could be drained")
+			}
+			if status := w.statusAt(a); status.Conditions.Has(condition.FramesLost, "b") && status.Conditions.Has(condition.FramesLost, "a") {
+				w.Fail("the status is %v", status.Conditions)
+			}
+		}
+	})
+}
+
 // With two hosts on a network, either cable may be at fault. Nothing moves, but the status is not OK.
 func TestStatusWarnsOfALossyLinkBetweenTwoHosts(t *testing.T) {
 	Play(t, withWitness(managementNetwork, web()), func(w *World) {
