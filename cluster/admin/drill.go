@@ -288,7 +288,7 @@ func newProblems(before, after condition.List, groups []string) condition.List {
 	problems := condition.List{}
 	for _, c := range after.AtLeast(condition.Warning) {
 		isOfGroup := c.Subject != c.Node && slices.Contains(groups, c.Subject)
-		if isOfGroup && !before.Has(c.Code, c.Subject) {
+		if isOfGroup && !before.Has(c.Code, c.Subject) && c.Code != condition.StaleHost { // The plan has announced that.
 			problems = append(problems, c)
 		}
 	}

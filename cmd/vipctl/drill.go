@@ -202,6 +202,11 @@ func drillNotes(r api.DrillResult) string {
 	}
 	fmt.Fprintf(&b, "%s served until its lease ran out. A power failure would add up to %s of downtime.\n",
 		r.Plan.Node, state.BriefDuration(r.Plan.CrashDowntime-r.Plan.Downtime))
+	for _, g := range r.Plan.Groups {
+		if g.LeavesStale {
+			fmt.Fprintf(&b, "%[1]s is now stale for %[2]s. Bring its data up to date, and run `vipctl readmit %[2]s %[1]s`.\n", r.Plan.Node, g.Name)
+		}
+	}
 	if i := slices.IndexFunc(r.Plan.Groups, func(g api.PlannedFailover) bool { return !g.Returns }); i >= 0 {
 		fmt.Fprintf(&b, "To move a group back, run for example `vipctl move %s %s`.\n", r.Plan.Groups[i].Name, r.Plan.Node)
 	}

@@ -129,6 +129,16 @@ func TestKilledUnitHasNotFailed(t *testing.T) {
 	})
 }
 
+func TestDrillPassesWithManualFailback(t *testing.T) {
+	Play(t, withService(serviceNetwork, "failback: manual"), func(w *World) {
+		w.judgeOnlySafety()
+		w.Sleep(10 * time.Second)
+		if result, err := drillAt(w.Host("b")); err != nil || !result.Passed {
+			w.Fail("the drill ends with %+v and the error %v", result, err)
+		}
+	})
+}
+
 func TestUnitOutlastsAChangeOfItsAddresses(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
 		w.judgeOnlySafety()
