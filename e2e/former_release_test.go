@@ -334,7 +334,7 @@ func (u *upgrade) contentsOn(n *harness.Node) (c contents) {
 
 // withoutFormerDefaults removes the values that a former release does not print, and that are no longer defaults.
 func withoutFormerDefaults(specification string) string {
-	return strings.ReplaceAll(specification, ", status: 200", "")
+	return strings.NewReplacer(", status: 200", "", "  preempt: true\n  attach:", "  attach:").Replace(specification)
 }
 
 // checkContents checks that every node has what the former release had. The history may have grown.
