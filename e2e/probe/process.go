@@ -76,7 +76,7 @@ func serve(in io.Reader, out io.Writer) error {
 }
 
 // urgent gives real-time scheduling to all threads of this process, and thereby to future ones. Otherwise the prober
-// could wait for a runtime thread that other processes have preempted.
+// could wait for a runtime thread that other processes have preempted. They take turns, because one may spin until another has run.
 func urgent() {
 	tasks, err := os.ReadDir("/proc/self/task")
 	if err != nil {
@@ -85,7 +85,7 @@ func urgent() {
 	for _, t := range tasks {
 		if tid, err := strconv.Atoi(t.Name()); err == nil {
 			// Without the privilege, the prober runs at normal priority, and the report says so.
-			_ = unix.SchedSetAttr(tid, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: realtimePriority - 1}, 0)
+			_ = unix.SchedSetAttr(tid, &unix.SchedAttr{Policy: unix.SCHED_RR, Priority: realtimePriority - 1}, 0)
 		}
 	}
 }
