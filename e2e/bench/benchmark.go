@@ -105,7 +105,7 @@ func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error 
 	fewRuns := min(*runs, 5)
 	batches := slices.Concat(
 		[]batch{{settings: settings.failover, jobs: r.trialJobs(benchmarkedFaults, *runs), timeLimit: failoverTimeLimit}},
-		[]batch{{settings: settings.announced, jobs: r.trialJobs(announcedFaults, min(*runs, 7))}},
+		oneAtATime(settings.announced, r.trialJobs(announcedFaults, fewRuns)...),
 		oneAtATime(slices.Concat(settings.failover, []setting{settings.witness}), r.idleJob()),
 		oneAtATime(settings.scale, append([]job{r.idleJob()}, r.trialJobs([]fault{cableCut}, fewRuns)...)...),
 		oneAtATime(settings.crowd, r.trialJobs(crowdedFaults, fewRuns)...),
