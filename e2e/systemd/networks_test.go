@@ -137,7 +137,7 @@ func TestHostsClassicSetup(t *testing.T) {
 		holder.input("sed '/^groups:/r /dev/stdin' /vips.yaml >/more.yaml && vipctl apply -f /more.yaml", `
 - {name: mac, interface: bond0, addresses: [192.168.1.102/24], nodes: [host1], vrrp: {virtual_router_id: 53, virtual_mac: true}}
 `)
-		holder.run("until ip link show vrrp.53; do sleep .2; done; udevadm settle; grep 1 /proc/sys/net/ipv4/conf/bond0/rp_filter")
+		holder.run("until ip link show vrrp.53; do sleep .2; done; udevadm settle; grep 1 /proc/sys/net/ipv4/conf/default/rp_filter")
 		s.hosts[1].run("until curl -sm2 http://192.168.1.102/; do sleep .2; done")
 	})
 }
