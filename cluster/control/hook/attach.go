@@ -180,7 +180,11 @@ func (a *Attacher) Status() AttachStatus {
 func (a *Attacher) keepAttached(ctx context.Context, g *state.Group, isAttached bool) {
 	machine := attachment{timeout: g.Attach.Limit(), isAttached: isAttached}
 	for {
-		if machine.checked(a.runScript(ctx, g, "check", min(checkTimeout, machine.timeout)), time.Now()) {
+		err := a.runScript(ctx, g, "check", min(checkTimeout, machine.timeout))
+		if ctx.Err() != nil {
+			return
+		}
+		if machine.checked(err, time.Now()) {
 			a.record(ctx, g, &machine) // The script may wait for the provider.
 			machine.attempted(a.runScript(ctx, g, "attach", machine.timeout), time.Now())
 		}

@@ -172,6 +172,9 @@ func TestReleaseKillsTheAttachScript(t *testing.T) {
 	inCloud(t, 1, func(t *testing.T, c *cloud) {
 		var running context.Context
 		c.exec = func(ctx context.Context, command script.Command) (string, error) {
+			if running != nil {
+				t.Errorf("%s runs after the release", command.Args[0])
+			}
 			running = ctx
 			return hang(ctx, command)
 		}
