@@ -82,6 +82,7 @@ func TestHostsClassicSetup(t *testing.T) {
 	s.each(func(h *host) {
 		h.boot()
 		h.run("set -e; dpkg -i /vipd_*.deb; " + strings.ReplaceAll(commands, "192.168.1.11", h.own))
+		h.run("until [ $(ip -o link show master bond0 | wc -l) = 2 ]; do sleep .2; done; ip link show bond0 | grep " + h.MAC.String())
 		h.run("systemctl enable --now vipd")
 	})
 	holder := s.hosts[0]
