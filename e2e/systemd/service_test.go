@@ -105,7 +105,8 @@ func (s *scenario) awaitPair() (holder, standby *host) {
 		holder, standby = standby, holder
 	}
 	holder.awaitBeat()
-	holder.run("until vipctl drain --dry-run " + holder.Name + "; do sleep .1; done")
+	// drain accepts a standby whose unit has failed earlier, but that one lets the holder try again first.
+	holder.run("until vipctl drain --dry-run " + holder.Name + " && ! vipctl status | grep service_failed; do sleep .1; done")
 	return holder, standby
 }
 
