@@ -105,7 +105,7 @@ func (s *scenario) installRelease() {
 	for _, h := range s.hosts[1:] {
 		h.input("vipctl join -", s.hosts[0].run("vipctl token"))
 	}
-	s.hosts[0].run(s.example().block("vipctl apply"))
+	s.hosts[0].input("vipctl apply -f -", s.exampleSpecification())
 	s.watch().awaitHolder("host1")
 	s.awaitVoters()
 }
