@@ -105,7 +105,8 @@ func (s *scenario) awaitPair() (holder, standby *host) {
 		holder, standby = standby, holder
 	}
 	holder.awaitBeat()
-	// drain accepts a standby whose unit has failed earlier, but that one lets the holder try again first.
+	// drain does not wait for service_failed to end. Until it does, the standby may refuse the group, and the holder would then restart
+	// its own unit instead of failing over.
 	holder.run("until vipctl drain --dry-run " + holder.Name + " && ! vipctl status | grep service_failed; do sleep .1; done")
 	return holder, standby
 }
