@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -106,6 +107,7 @@ func (s *scenario) installRelease() {
 		h.input("vipctl join -", s.hosts[0].run("vipctl token"))
 	}
 	s.hosts[0].input("vipctl apply -f -", s.exampleSpecification())
+	s.hosts[0].expect("vipctl status", regexp.MustCompile("^OK: web is served by host1"))
 	s.watch().awaitHolder("host1")
 	s.awaitVoters()
 }
