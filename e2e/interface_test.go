@@ -100,6 +100,7 @@ func TestSwitchPortStopsForwarding(t *testing.T) {
 	n := s.holder("web")
 	w := s.watch(web4, web6)
 	w.awaitHeld("web", n, web4, web6)
+	w.observe(4 * time.Second) // The other hosts probe the holder, and so become its most recent neighbours.
 	at := time.Now()
 	w.step("the switch port of %s stops forwarding", n)
 	s.Must(n.Host.Cut())

@@ -90,7 +90,7 @@ func (h hypervisors) awaitIsolated(n *harness.Node, reason string) {
 }
 
 // silentCutLimit bounds the downtime when a port keeps its carrier and the holder keeps its lease.
-const silentCutLimit = 2 * time.Second
+const silentCutLimit = 1500 * time.Millisecond
 
 // A bridge keeps its carrier for as long as it has a guest, and that guest keeps replying. Neither helps the clients.
 func TestBridgeLosesItsUplink(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
 )
 
 // breakTie probes hosts outside the cluster through a port, and compares the result with those of the peers.
@@ -22,7 +23,7 @@ func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cl
 		return
 	}
 	if !p.tie.test.Reached {
-		p.tie.remember(s.neighbors(cluster.State, cluster.Own(), p.iface))
+		p.tie.remember(s.neighbors(cluster, p.iface))
 	}
 	p.tie.record(now, s.firstToReply(ctx, cluster, p.iface, p.tie.targets(peers)))
 
@@ -121,7 +122,8 @@ func shareGroup(view *state.State, iface, a, b string) bool {
 
 // neighbors returns hosts that should reply on iface: the gateways, and then the hosts that this one talked to most
 // recently. On a holder, those are its clients.
-func (s *Segment) neighbors(view *state.State, own health.Report, iface string) []netip.Addr {
+func (s *Segment) neighbors(cluster health.Cluster, iface string) []netip.Addr {
+	view, own := cluster.State, cluster.Own()
 	var ips []netip.Addr
 	for _, gateway := range own.Gateways {
 		if slices.ContainsFunc(own.Networks[iface], func(network netip.Prefix) bool {
@@ -130,40 +132,46 @@ func (s *Segment) neighbors(view *state.State, own health.Report, iface string) 
 			ips = append(ips, gateway)
 		}
 	}
-	recent, err := s.opts.Kernel.Neighbors(iface, s.guests(iface))
+	recent, err := s.opts.Kernel.Neighbors(iface, s.insiders(cluster, iface))
 	if err != nil {
 		s.opts.Log.Debug("cannot read the neighbour table", "interface", iface, "error", err)
 	}
 	return slices.DeleteFunc(append(ips, recent...), func(ip netip.Addr) bool { return view.GroupOf(ip) != nil })
 }
 
-// firstToReply probes all targets once, and returns the first one for which a host replies that is neither a member nor
-// a guest of this one. It returns the zero Addr if there is none.
+// firstToReply probes all targets once, and returns the first one for which an outsider replies. It returns the zero Addr if
+// there is none.
 func (s *Segment) firstToReply(ctx context.Context, cluster health.Cluster, iface string, targets []netip.Addr) netip.Addr {
-	members := cluster.MACs()
-	for _, family := range byFamily(targets) {
-		replies, err := s.opts.Kernel.Resolve(ctx, iface, family, cluster.State.VirtualAddresses(), replyTimeout)
+	replies := map[netip.Addr]net.HardwareAddr{}
+	// A dead port makes each family wait for the timeout, which would delay the verdict if they took turns.
+	for _, ofFamily := range loop.Parallel(byFamily(targets), func(family []netip.Addr) map[netip.Addr]net.HardwareAddr {
+		found, err := s.opts.Kernel.Resolve(ctx, iface, family, cluster.State.VirtualAddresses(), replyTimeout)
 		if err != nil {
 			s.opts.Log.Debug("cannot probe neighbours", "interface", iface, "error", err)
 		}
-		if len(replies) == 0 {
-			continue
-		}
-		isGuest := s.guests(iface)
-		for _, ip := range family {
-			if mac := replies[ip]; mac != nil && !health.ContainsMAC(members, mac) && !isGuest(mac) {
-				return ip
-			}
+		return found
+	}) {
+		maps.Copy(replies, ofFamily)
+	}
+	if len(replies) == 0 {
+		return netip.Addr{}
+	}
+	isInsider := s.insiders(cluster, iface)
+	for _, ip := range targets {
+		if mac := replies[ip]; mac != nil && !isInsider(mac) {
+			return ip
 		}
 	}
 	return netip.Addr{}
 }
 
-// guests returns a function that recognizes this host's guests on an interface. After an error it recognizes none.
-func (s *Segment) guests(iface string) (isGuest func(net.HardwareAddr) bool) {
+// insiders returns a function that recognizes the hosts whose reply proves nothing about a port: the members, and this host's
+// guests. The members probe each other, so they would also crowd the clients out of the list of recent neighbours.
+func (s *Segment) insiders(cluster health.Cluster, iface string) (isInsider func(net.HardwareAddr) bool) {
 	isGuest, err := s.opts.Links.Guests(iface)
 	if err != nil {
 		s.opts.Log.Debug("cannot tell guests from other neighbours", "interface", iface, "error", err)
 	}
-	return isGuest
+	members := cluster.MACs()
+	return func(mac net.HardwareAddr) bool { return health.ContainsMAC(members, mac) || isGuest(mac) }
 }
