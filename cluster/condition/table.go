@@ -380,14 +380,14 @@ var table = []Definition{
 	{
 		Code: UDPBlocked, Severity: Warning,
 		Message: "{node} is not receiving UDP packets",
-		Remedy: "Leases are renewed over UDP. Allow the gossip port in both directions; `vipctl doctor` on both " +
-			"hosts looks for the cause.",
+		Remedy: "Leases are renewed over UDP. Check the cables and the switch, and allow the gossip port in both directions; " +
+			"`vipctl doctor` on both hosts looks for the cause.",
 	},
 	{
 		Code: TCPBlocked, Severity: Warning,
 		Message: "{node} cannot open a TCP connection",
-		Remedy: "Raft needs TCP to elect a leader. Allow the cluster port; `vipctl doctor` on both hosts looks " +
-			"for the cause. If the warning comes and goes, look for a cable that loses frames.",
+		Remedy: "Raft needs TCP to elect a leader. Check the cables and the switch, and allow the cluster port; " +
+			"`vipctl doctor` on both hosts looks for the cause. If the warning comes and goes, look for a cable that loses frames.",
 	},
 	{
 		Code: WitnessSlow, Severity: Warning,
