@@ -1,7 +1,10 @@
 package serving
 
 import (
+	"slices"
+
 	"vipd/cluster/control/health"
+	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/uptime"
 )
@@ -35,6 +38,7 @@ func (r *Reconciler) observe(cluster health.Cluster) observation {
 	if o.mayHoldGroups() {
 		o.fitness = cluster.HealthFor(cluster.Self, o.groups)
 	}
+	o.hasFitSuccessor = fitSuccessors(cluster, o.groups)
 	// Looking up an interface that is not monitored yet is slow, so each is looked up once.
 	for _, g := range o.groups {
 		for _, address := range g.Addresses {
@@ -44,6 +48,23 @@ func (r *Reconciler) observe(cluster health.Cluster) observation {
 		}
 	}
 	return o
+}
+
+// fitSuccessors returns a function that reports whether a peer in line for one of the groups is fit for it.
+func fitSuccessors(cluster health.Cluster, groups map[string]*state.Group) func(*state.Group) bool {
+	fitness := map[string]placement.NodeHealth{}
+	return func(g *state.Group) bool {
+		return slices.ContainsFunc(cluster.State.Assignments[g.Name].Next, func(name string) bool {
+			node := cluster.State.Nodes[name]
+			if name == cluster.Self || !node.Live() || !cluster.IsCurrent(name) || cluster.Report(name).NoLease {
+				return false
+			}
+			if _, isKnown := fitness[name]; !isKnown {
+				fitness[name] = cluster.HealthFor(name, groups)
+			}
+			return isFit(node, fitness[name], g)
+		})
+	}
 }
 
 // heldElsewhere reports whether a peer's report that arrived after the given instant lists the group as held.

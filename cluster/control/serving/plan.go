@@ -31,6 +31,8 @@ type observation struct {
 	deadLinks map[string]bool // interfaces without a working port
 	// hasFailingCheck reports whether a check of a group fails on this node, even one that only lowers its priority.
 	hasFailingCheck func(*state.Group) bool
+	// hasFitSuccessor reports whether a node in line for a group could take it over, according to its current report.
+	hasFitSuccessor func(*state.Group) bool
 	// suspended has the groups that this node must not hold for now, because their prepare script has failed.
 	suspended map[string]bool
 	// scripts has the groups whose prepare or release script is running.
@@ -62,10 +64,11 @@ func (o observation) mayHoldGroups() bool {
 }
 
 // isFitFor reports whether the node could take a group over.
-func (o observation) isFitFor(g *state.Group) bool {
-	f := o.fitness
+func (o observation) isFitFor(g *state.Group) bool { return isFit(o.self, o.fitness, g) }
+
+func isFit(node *state.Node, f placement.NodeHealth, g *state.Group) bool {
 	healthy := f.Unfit == "" && f.Ineligible[g.Name] == "" && f.Refused[g.Name] == "" && f.Unknown[g.Name] == ""
-	return healthy && !o.self.Drained && g.Excludes(o.self) == ""
+	return healthy && !node.Drained && g.Excludes(node) == ""
 }
 
 // onDeadLink reports whether the node should drop an address at once. The holder of a sticky group goes by its fitness instead,
@@ -95,6 +98,21 @@ func (o observation) isChallenged(a state.Address) bool { return o.challenged[a.
 // A successor claims a group only while it is fit for it.
 func (o observation) mustYield(g *state.Group) bool {
 	return o.failsClients(g) && o.view.Paused == nil && o.fallback == nil
+}
+
+// mustLeave reports whether the node may not keep a group even if no successor claims it. The leader then unassigns the group.
+func (o observation) mustLeave(g *state.Group) bool {
+	return o.mustYield(g) && o.fitness.Ineligible[g.Name] != ""
+}
+
+// hasBegunToLeave reports whether a successor has just taken a group that the node must leave.
+func (o observation) hasBegunToLeave() bool {
+	for name := range o.fitness.Ineligible {
+		if g := o.groups[name]; g != nil && o.served[name] != 0 && o.mustLeave(g) && o.countGranted(g) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // failsClients reports whether a group's clients would not be served on this node.
@@ -201,6 +219,7 @@ func (p *planner) claimGroups(o observation, result *plan) {
 	previous := p.partial
 	p.partial = map[string]partialGrant{}
 	p.recordYields(o)
+	hasBegunToLeave := o.hasBegunToLeave()
 	for name, g := range o.groups {
 		rank := rankFor(o, g)
 		// The node goes on yielding after it has released the group, or it would compete with its successor. A later rank
@@ -217,7 +236,9 @@ func (p *planner) claimGroups(o observation, result *plan) {
 				p.partial[name] = part
 			}
 		}
-		if slices.ContainsFunc(g.Addresses, o.isChallenged) {
+		// A voter names only as many challenged addresses as fit in a datagram. Failed groups should not wait for their turn.
+		followsOthers := hasBegunToLeave && o.mustLeave(g) && g.Release == nil && g.Service == "" && o.hasFitSuccessor(g)
+		if followsOthers || slices.ContainsFunc(g.Addresses, o.isChallenged) {
 			rank = lease.None
 		}
 		if o.fallback == nil && rank == lease.None {
@@ -286,9 +307,8 @@ func rankFor(o observation, g *state.Group) int {
 	place := a.Place(o.node)
 	linksWork := !slices.ContainsFunc(g.Addresses, o.onDeadLink)
 	paused := o.view.Paused != nil
-	mustLeave := o.mustYield(g) && o.fitness.Ineligible[g.Name] != ""
 	switch {
-	case place == 0 && linksWork && !mustLeave:
+	case place == 0 && linksWork && !o.mustLeave(g):
 		return lease.Chosen
 	case place > 0 && linksWork && !paused && o.isFitFor(g):
 		return place

@@ -2,6 +2,7 @@ package serving
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -85,6 +86,36 @@ func TestRefusingHolderClaimsTheWholeGroup(t *testing.T) {
 	second := p.plan(o).claims[1]
 	clustertest.Diff(t, "rank for the second address", lease.Chosen, second.Rank)
 	clustertest.Diff(t, "yields the second address", false, second.Yield)
+}
+
+// The voters name few challengers at a time, so a failed holder of many groups waits only for the first.
+func TestFailedGroupsFollowTheFirst(t *testing.T) {
+	first, second := clustertest.Group("first", "10.0.0.1/24"), clustertest.Group("second", "10.0.0.2/24")
+	for name, tt := range map[string]struct {
+		change func(*observation)
+		want   int
+	}{
+		"the first has left":  {func(*observation) {}, lease.None},
+		"the first is here":   {func(o *observation) { o.granted[first.IPs()[0]] = lease.Grant{} }, lease.Leave},
+		"no successor is fit": {func(o *observation) { o.hasFitSuccessor = func(*state.Group) bool { return false } }, lease.Leave},
+		"the second works":    {func(o *observation) { delete(o.fitness.Ineligible, "second") }, lease.Chosen},
+	} {
+		view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(first, second))
+		for group := range view.Groups {
+			view.Assignments[group] = &state.Assignment{Holder: "a", Next: []string{"b"}}
+		}
+		o := observation{
+			view: view, node: "a", self: view.Nodes["a"], groups: view.Groups,
+			fitness:         placement.NodeHealth{Ineligible: map[string]string{"first": "a check fails", "second": "a check fails"}},
+			served:          map[string]uint64{"first": 1, "second": 1},
+			granted:         map[netip.Addr]lease.Grant{second.IPs()[0]: {}},
+			hasFitSuccessor: func(*state.Group) bool { return true },
+		}
+		tt.change(&o)
+		claims := new(planner).plan(o).claims
+		i := slices.IndexFunc(claims, func(c claim) bool { return c.group == "second" })
+		clustertest.Diff(t, name, tt.want, claims[i].Rank)
+	}
 }
 
 // observationOfRefusingHolder returns what node a observes if it is assigned a group although it is isolated.
