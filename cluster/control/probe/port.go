@@ -28,10 +28,6 @@ const (
 	minLoss     = 3
 )
 
-// badCableThreshold is by how many beats the evidence against a cable must prevail before it counts as bad, and for how many it must
-// be absent afterwards. A burst of traffic also loses frames, and would follow the group to its next holder.
-const badCableThreshold = int(20 * time.Second / helloInterval)
-
 // port is the state of an interface on which this node exchanges hellos.
 type port struct {
 	iface  string
@@ -52,8 +48,7 @@ type port struct {
 	isolated     bool      // stays set until there is evidence that the port works
 	isUnsteady   bool      // the port has been isolated, and its hellos have not been complete since
 
-	suspicion   int // from 0 to badCableThreshold
-	hasBadCable bool
+	cable cable
 }
 
 func newPort(iface string, socket platform.HelloSocket, now time.Time) *port {
@@ -114,7 +109,10 @@ func (p *port) hearsSomePeer() bool {
 
 // lossy returns those of the peers whose hellos have been lost recently, and whether any of them have arrived.
 func (p *port) lossy(peers []string) map[string]bool {
-	window := p.arrivals[max(len(p.arrivals)-lossWindow, 0):]
+	return lossyIn(p.arrivals[max(len(p.arrivals)-lossWindow, 0):], peers)
+}
+
+func lossyIn(window [][]string, peers []string) map[string]bool {
 	arrived := countBySender(window)
 	lossy := map[string]bool{}
 	for _, peer := range peers {
@@ -140,17 +138,14 @@ func (p *port) losesFrames() bool {
 	return len(badWindows) > 0 && slices.Min(slices.Collect(maps.Values(badWindows))) >= lossWindows-1
 }
 
-// weighCable records whether the last hellos say that this port alone loses frames.
+// weighCable records the hellos of the last beat, and whether they say that this port alone loses frames.
 func (p *port) weighCable(losesAlone bool) {
-	switch {
-	case !losesAlone:
-		p.suspicion = max(p.suspicion-1, 0)
-	case p.hasBadCable:
-		p.suspicion = badCableThreshold
-	default:
-		p.suspicion++
+	arrived := countBySender(p.arrivals[len(p.arrivals)-1:])
+	b := beat{expected: len(p.peers), losesAlone: losesAlone, isInboundClean: len(lossyIn(p.arrivals, p.peers)) == 0}
+	for _, peer := range p.peers {
+		b.arrived += arrived[peer]
 	}
-	p.hasBadCable = p.suspicion == badCableThreshold || (p.hasBadCable && p.suspicion > 0)
+	p.cable.weigh(b)
 }
 
 func countBySender(arrivals [][]string) map[string]int {

@@ -437,7 +437,7 @@ func (s *Segment) publish(cluster health.Cluster) {
 		if p.losesFrames() {
 			status.LosesFrames = append(status.LosesFrames, iface)
 		}
-		if p.hasBadCable {
+		if p.cable.isBad {
 			status.BadCables = append(status.BadCables, iface)
 		}
 		if p.tie != nil && (p.tie.purpose == forSelf || p.tie.test.Reached) { // Two helpers would never let each other stop.

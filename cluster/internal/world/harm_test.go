@@ -40,16 +40,16 @@ func TestStandbyWithABadCableGetsNothing(t *testing.T) {
 }
 
 // Two other hosts with a clean link between them show whose cable is bad. The holder is replaced once, and gets its group back
-// after the repair.
+// after the repair. A loss of a fifth takes longer to tell from one of a tenth, which must move nothing.
 func TestHolderWithABadCableIsReplaced(t *testing.T) {
 	need.Time(t)
-	for _, loss := range []float64{0.2, 0.4} {
+	for loss, limit := range map[float64]time.Duration{0.2: 90 * time.Second, 0.3: 30 * time.Second, 0.4: 30 * time.Second} {
 		t.Run(fmt.Sprint(loss), func(t *testing.T) {
 			Play(t, Setup{Hosts: 3, Spec: specOf(web())}, func(w *World) {
 				a := w.Host("a")
 				w.Sleep(placementTime)
 				repair := w.DamageCable(a, serviceNetwork, loss)
-				next := w.awaitTakeover("g1", a, 30*time.Second)
+				next := w.awaitTakeover("g1", a, limit)
 				w.stays("g1", next, 3*time.Minute)
 				if !warns(next, condition.FramesLost, "on "+serviceNetwork) {
 					w.Fail("status does not name the bad cable")

@@ -58,13 +58,15 @@ func TestHoldersPortFailsAtAnyMoment(t *testing.T) {
 
 // Lost frames make hellos late all the time, but a port that loses a tenth of them still serves its clients.
 func TestLateHellosMoveNothing(t *testing.T) {
-	Play(t, withWitness(managementNetwork, web()), func(w *World) {
-		w.judgeOnlySafety()
-		a := w.Host("a")
-		awaitHealthy(a)
-		w.DamageCable(a, serviceNetwork, 0.1)
-		w.stays("g1", a, 10*time.Minute)
-	})
+	for _, setup := range []Setup{withWitness(managementNetwork, web()), {Hosts: 3, Network: managementNetwork, Spec: specOf(web())}} {
+		Play(t, setup, func(w *World) {
+			w.judgeOnlySafety()
+			a := w.Host("a")
+			awaitHealthy(a)
+			w.DamageCable(a, serviceNetwork, 0.1)
+			w.stays("g1", a, 10*time.Minute)
+		})
+	}
 }
 
 // A restart-hold does not delay the replacement of such a holder, whether the holder has it or the only other host.
