@@ -49,7 +49,7 @@ func (h handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progr
 	case err != nil:
 	case len(down) > 0:
 		err = fmt.Errorf("the move to %s has not brought the service up: %s", r.Node, down[0])
-	case status.Assigned != r.Node:
+	case status.Assigned != r.Node, status.Holder != "" && status.Holder != r.Node: // A successor takes over before the log says so.
 		err = fmt.Errorf("%s did not stay on %s; `vipctl why %[1]s` shows the reason", r.Group, r.Node)
 	}
 	return status, err
