@@ -71,7 +71,7 @@ type Reconciler struct {
 
 // NewReconciler returns a Reconciler that changes nothing before Run.
 func NewReconciler(opts Options) *Reconciler {
-	triggers := append([]*loop.Topic{&opts.Routers.Changed, opts.Health.HealthChanged.Later()}, opts.Triggers...)
+	triggers := append([]*loop.Topic{&opts.Routers.Changed, &opts.Health.HealthChanged}, opts.Triggers...)
 	wake := loop.Subscribe(triggers...)
 	unreleased, left := openUnreleasedFile(opts.Prepared, opts.Log)
 	r := &Reconciler{
