@@ -103,7 +103,7 @@ func TestDoctor(t *testing.T) {
 		},
 		{doctor.Problem, "packets of 1500 bytes, the MTU of eth0, do not reach " + other.Name, "ip link set eth0 mtu"},
 		{doctor.Problem, s.Nodes[2].Name + " refuses connections", "systemctl start vipd"},
-		{doctor.Problem, fmt.Sprintf("no node holds %s of group unheld, but", web4), "ip neigh"},
+		{doctor.Problem, fmt.Sprintf("no node holds %s of group unheld, but", web4), "remove the address"},
 	} {
 		seen := false
 		for _, f := range found {

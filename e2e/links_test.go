@@ -15,6 +15,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/cmd/vipctl/doctor"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 )
@@ -133,10 +134,19 @@ func TestLinksChange(t *testing.T) {
 	t.Parallel()
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Lab: lab.Options{SecondNetwork: true}}))
 	s.awaitVoters()
-	s.apply(probed(web))
+	quiet := harness.Group("quiet", "10.10.0.50/24") // Its network carries no frames.
+	quiet.Interface, quiet.Addresses[0].Interface = "eth1", "eth1"
+	s.apply(probed(web), quiet)
 	holder := s.holder("web")
 	peer := s.Except(holder)[0]
 	s.awaitLinks(holder, peer)
+	dependsOnOneLink := func() bool {
+		found, _ := s.runDoctor(holder)
+		return slices.ContainsFunc(found, func(f doctor.Finding) bool { return strings.Contains(f.Text, "also depend on eth0") })
+	}
+	if !dependsOnOneLink() {
+		t.Error("doctor does not name the only link")
+	}
 	w := s.watch(web4)
 	at := time.Now()
 
@@ -144,6 +154,9 @@ func TestLinksChange(t *testing.T) {
 	s.relisten(holder, holder.Host.Second, holder.Host.Port)
 	s.relisten(peer, peer.Host.Port, peer.Host.Second)
 	s.awaitLinks(holder, peer, "eth0", "eth1")
+	if dependsOnOneLink() {
+		t.Error("the remedy of doctor has not helped")
+	}
 	if got, _ := netip.ParseAddrPort(s.status(peer).Nodes[slices.Index(s.Nodes, holder)].Address); got.Addr() != holder.Host.Second.IPv4.Addr() {
 		t.Errorf("the cluster knows %s by %s", holder, got)
 	}

@@ -21,7 +21,7 @@ import (
 // The hosts' root file systems. `.ci/setup test` creates the first, and `.ci/setup long` the others.
 const (
 	debian          = "../../.cache/debian"
-	debianWithDNF   = "../../.cache/debian-dnf" // also has needrestart and ufw
+	debianWithDNF   = "../../.cache/debian-dnf" // also has needrestart and ufw, and can install firewalld
 	debianForGuides = "../../.cache/debian-guides"
 	// debianNetworks has udev, NetworkManager, netplan and ifupdown.
 	debianNetworks = "../../.cache/debian-networks"

@@ -52,7 +52,6 @@ func TestLongInstallation(t *testing.T) {
 		first.run("until vipctl status | grep 'One node can fail'; do sleep .1; done")
 	})
 	s.part("needrestart", first.reinstallWithNeedrestart)
-	s.part("ufw", second.followUFWRemedies)
 }
 
 // Ubuntu lets needrestart restart services after every apt command.
@@ -66,19 +65,4 @@ func (h *host) reinstallWithNeedrestart() {
 	const note = "replaced on host1, but the former version is still running"
 	h.hosts[1].expect("vipctl status", regexp.MustCompile(note))
 	h.run("vipctl restart-hold 20s && systemctl restart vipd && vipctl status --wait && ! vipctl status | grep '" + note + "'")
-}
-
-// doctor finds every port that ufw closes, and its commands open them.
-func (h *host) followUFWRemedies() {
-	h.run("ufw --force enable")
-	report := h.run("vipctl doctor || true")
-	if !strings.Contains(report, "drops datagrams to UDP port 7956") {
-		h.Fatalf("doctor has missed the UDP port:\n%s", report)
-	}
-	for _, command := range regexp.MustCompile(`ufw allow from PEER to any port \d+`).FindAllString(report, -1) {
-		for _, peer := range []*host{h.hosts[0], h.hosts[2]} {
-			h.run(strings.Replace(command, "PEER", peer.own, 1))
-		}
-	}
-	h.run("systemctl restart vipd && vipctl status --wait && ! vipctl doctor | grep drops")
 }

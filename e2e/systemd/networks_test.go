@@ -23,6 +23,8 @@ func TestLongClassicSetup(t *testing.T) { runInMachine(t, "^TestHostsClassicSetu
 
 func TestLongBuildsABond(t *testing.T) { runInMachine(t, "^TestHostsBuildABond$") }
 
+func TestLongBondRemedies(t *testing.T) { runInMachine(t, "^TestHostFollowsBondRemedies$") }
+
 func runInMachine(t *testing.T, pattern string) {
 	deb := builtPackage(t)
 	vm.Run(t, vm.Options{

@@ -55,8 +55,7 @@ func (h Host) checkDuplicates(ctx context.Context) []Finding {
 			Severity: Problem,
 			About:    "address",
 			Text:     fmt.Sprintf("no node holds %s of group %s, but %s is using it on %s", ip, u.group, mac, u.link),
-			Remedy: fmt.Sprintf("find that host in the switch's MAC table or with `ip neigh | grep %s`, "+
-				"and remove the address from it", mac),
+			Remedy:   "find that host in the switch's MAC table, and remove the address from it",
 		}}
 	})
 }
@@ -92,8 +91,7 @@ func (h Host) checkSourceAddress(context.Context) (found []Finding) {
 			if u.prefix.Addr() == from {
 				text := fmt.Sprintf("outgoing connections use the virtual IP %s as their source: "+
 					"they break when group %s moves, and firewalls may not recognise the host", from, u.group)
-				remedy := fmt.Sprintf("add a permanent address to the interface that has %s, "+
-					"or set the route's source: ip route change ... src ADDRESS", from)
+				remedy := fmt.Sprintf("add a permanent address in the subnet of %s to %s", from, u.link)
 				found = append(found, Finding{Severity: Warning, About: "address", Text: text, Remedy: remedy})
 			}
 		}

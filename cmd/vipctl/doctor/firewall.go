@@ -147,9 +147,11 @@ func (h Host) packets() []packet {
 	}
 	for _, g := range h.Spec.Groups {
 		if g.VRRP != nil && len(g.Addresses) > 0 {
+			link, _ := net.InterfaceByName(g.Addresses[0].Interface) // Another check reports a missing one.
 			return append(all, packet{
 				what:     "VRRP advertisements from other routers",
 				protocol: protocolVRRP,
+				link:     link,
 				ipv6:     g.Addresses[0].Prefix.Addr().Is6(),
 			})
 		}

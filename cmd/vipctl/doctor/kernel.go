@@ -84,7 +84,7 @@ func checkNFTables() []Finding {
 		Severity: Problem,
 		About:    "kernel",
 		Text:     fmt.Sprintf("nftables, which enforces the lease, is unavailable: %v", err),
-		Remedy:   "modprobe nf_tables",
+		Remedy:   "`modprobe nf_tables` says why the kernel cannot load it; if the kernel was upgraded, reboot",
 	}}
 }
 

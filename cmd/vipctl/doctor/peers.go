@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sort"
 	"syscall"
 	"time"
 
@@ -140,19 +141,21 @@ func (h Host) dial(ctx context.Context, n peer, addr netip.AddrPort) []Finding {
 // checkMTU sends a peer an unfragmented echo request of the largest size that this host can send. If only a small
 // request gets a reply, a device between the hosts drops full-size packets, and Raft snapshots would not arrive.
 func checkMTU(ctx context.Context, n peer, link *net.Interface) []Finding {
-	if platform.PingUnfragmented(ctx, n.addr.Addr(), smallEcho, echoTimeout) != nil {
+	isLost := func(size int) bool { return platform.PingUnfragmented(ctx, n.addr.Addr(), size, echoTimeout) != nil }
+	if isLost(smallEcho) {
 		return nil // This process lacks root, or the peer is down or ignores pings.
 	}
-	if platform.PingUnfragmented(ctx, n.addr.Addr(), link.MTU, echoTimeout) == nil || ctx.Err() != nil {
+	if !isLost(link.MTU) || ctx.Err() != nil {
 		return nil
 	}
+	largest := smallEcho + sort.Search(link.MTU-smallEcho, func(more int) bool { return isLost(smallEcho + more + 1) })
 	return []Finding{{
 		Severity: Problem,
 		About:    "peer",
 		Text: fmt.Sprintf("packets of %d bytes, the MTU of %s, do not reach %s, but small ones do",
 			link.MTU, link.Name, n.name),
 		Remedy: "use the same MTU on both hosts and on all devices between them, or reduce this host's: " +
-			"ip link set " + link.Name + " mtu 1400",
+			fmt.Sprintf("ip link set %s mtu %d", link.Name, largest),
 	}}
 }
 

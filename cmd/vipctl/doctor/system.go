@@ -15,8 +15,8 @@ import (
 	"vipd/storage"
 )
 
-// checkClock checks how much the speed of the host's clock is adjusted. The lease tolerates 1 % between two hosts, so
-// each may deviate by half of that.
+// checkClock checks how much NTP corrects the speed of the host's clock. Leases ignore the correction, but one that lasts shows
+// how wrong the hardware is. They tolerate 1 % between two hosts, so each may deviate by half of that.
 func (h Host) checkClock(context.Context) []Finding {
 	var now unix.Timex
 	if _, err := unix.Adjtimex(&now); err != nil {
@@ -35,11 +35,10 @@ func checkClockRate(tick, freq float64) []Finding {
 		return nil
 	}
 	return []Finding{{
-		Severity: Problem,
+		Severity: Warning,
 		About:    "clock",
-		Text: fmt.Sprintf("the clock's speed is adjusted by %+.2f %%; the lease tolerates 1 %% between two hosts",
-			percent),
-		Remedy: "adjtimex --tick 10000 --frequency 0, and correct the program that changed it",
+		Text: fmt.Sprintf("NTP corrects the clock's speed by %+.2f %%: that is harmless while it catches up with the time, "+
+			"but if it lasts, the hardware clock is too inexact for leases", percent),
 	}}
 }
 
@@ -48,17 +47,16 @@ func (h Host) checkScriptDirs(context.Context) []Finding {
 	var found []Finding
 	for _, dir := range h.File.ScriptDirs {
 		err := script.TrustedDir(dir)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			continue // a missing directory contains no scripts
-		case err != nil:
-			found = append(found, Finding{
-				Severity: Problem,
-				About:    "scripts",
-				Text:     fmt.Sprintf("scripts in %s do not run: %v", dir, err),
-				Remedy:   fmt.Sprintf("chown root %s && chmod go-w %s, and the directories above", dir, dir),
-			})
+		if err == nil || errors.Is(err, fs.ErrNotExist) { // A missing directory contains no scripts.
+			continue
 		}
+		// The error names the directory to change, which may be one above. It would be unwise to change one like /tmp.
+		found = append(found, Finding{
+			Severity: Problem,
+			About:    "scripts",
+			Text:     fmt.Sprintf("scripts in %s do not run: %v", dir, err),
+			Remedy:   "if other users need that directory, move the scripts, and change `script_dirs` in the node file",
+		})
 	}
 	return found
 }
@@ -76,7 +74,7 @@ func (h Host) checkDisk(context.Context) (found []Finding) {
 	dir := h.File.DataDir
 	if free, err := storage.FreeSpace(dir); err == nil && free < storage.MinFreeSpace {
 		add(Problem, fmt.Sprintf("%s has only %d MiB left; a node with a full disk cannot vote", dir, free>>20),
-			"free some space: du -xh "+dir+" | sort -h | tail")
+			`free some space; this lists the largest directories: du -xh "$(stat -c %m `+dir+`)" | sort -h | tail`)
 	}
 	took, err := syncTime(dir)
 	switch {

@@ -40,6 +40,8 @@ func TestUnfencedPaths(t *testing.T) {
 		{rule("nat", "ip daddr 192.0.2.10 dnat to 192.0.2.11"), "translates the virtual IP 192.0.2.10 to"},
 		{rule("filter", "ip saddr 172.16.0.2 ip saddr set 192.0.2.10"), "writes 192.0.2.10 into packets"},
 		{rule("filter", "meta priority set 0x10010"), "classifies packets"},
+		{strings.Replace(rule("filter", "meta priority set 0x10010"), "-100", "mangle", 1), ""},
+		{rule("filter", "ct status & (snat | dnat) == 0 counter"), ""}, // The remedy for flowtables has this test.
 		{"nft flush ruleset; ip -6 neighbour add proxy 2001:db8::10 dev lo", "proxies neighbour discovery for 2001:db8::10"},
 		{"ip -6 neighbour delete proxy 2001:db8::10 dev lo; " + addProxy, ""},
 		{"ip rule add pref 20 lookup local; ip rule delete pref 0", "routing rule 10 can send the packets of 192.0.2.10"},

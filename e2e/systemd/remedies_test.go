@@ -1,0 +1,217 @@
+package systemd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"vipd/cmd/vipctl/doctor"
+)
+
+// A mistake is something that `vipctl doctor` finds on a host.
+type mistake struct {
+	name, cause string
+	finding     string // a part of its text
+	// follow returns the commands of an operator who has read a finding.
+	follow func(doctor.Finding) string
+	undo   string // what else the next mistake needs
+}
+
+// printed runs the part of a finding that a pattern matches. A rule for a peer is added for each.
+func printed(pattern string) func(doctor.Finding) string {
+	return func(f doctor.Finding) string {
+		command := regexp.MustCompile(pattern).FindString(f.Remedy)
+		if !strings.Contains(command, "PEER") {
+			return command
+		}
+		return strings.ReplaceAll(command, "PEER", "192.168.1.12") + "\n" + strings.ReplaceAll(command, "PEER", "192.168.1.13")
+	}
+}
+
+// described stands for a remedy in prose, which has to contain some words.
+func described(words, commands string) func(doctor.Finding) string {
+	return func(f doctor.Finding) string {
+		if !strings.Contains(f.Text+"\n"+f.Remedy, words) {
+			return "echo 'the remedy has changed' >&2; false"
+		}
+		return commands
+	}
+}
+
+const (
+	dropIn     = "/etc/systemd/system/vipd.service.d/override.conf"
+	restart    = "systemctl daemon-reload; vipctl restart-hold 20s; systemctl restart vipd"
+	nodeFile   = "/etc/vipd/vipd.yaml"
+	upToClause = `^[^;,]+`
+)
+
+var mistakes = []mistake{
+	{
+		name: "stopped daemon", cause: "systemctl stop vipd",
+		finding: "vipd is not responding", follow: printed(".+"),
+	},
+	{
+		name: "nftables", cause: "nft -f /etc/nftables.conf",
+		finding: "of table filter drops", follow: printed(upToClause), undo: "nft delete table inet filter",
+	},
+	{
+		name: "iptables", cause: "iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT; iptables -P INPUT DROP",
+		finding: "chain INPUT of table filter drops", follow: printed(upToClause), undo: "nft delete table ip filter",
+	},
+	{
+		name: "ufw", cause: "ufw --force enable",
+		finding: "chain INPUT of table filter drops", follow: printed(upToClause), undo: "ufw disable",
+	},
+	{
+		name: "firewalld", cause: "apt install -y firewalld; systemctl start firewalld",
+		finding: "of table firewalld drops", follow: printed(upToClause), undo: "systemctl stop firewalld",
+	},
+	{
+		name:    "small MTU",
+		cause:   "nft 'table ip path { chain c { type filter hook input priority 0; ip length > 1380 drop; }; }'",
+		finding: "the MTU of eth0, do not reach", follow: printed(`ip link set .*`), undo: "nft delete table ip path; ip link set eth0 mtu 1500",
+	},
+	{
+		name: "capability",
+		cause: `install -D /dev/stdin ` + dropIn + ` <<<$'[Service]\nAmbientCapabilities=~CAP_KILL\nCapabilityBoundingSet=~CAP_KILL'; ` +
+			restart,
+		finding: "runs without CAP_KILL",
+		follow: described("add it to AmbientCapabilities and CapabilityBoundingSet",
+			`printf '%s=CAP_KILL\n' AmbientCapabilities CapabilityBoundingSet >>`+dropIn+"; "+restart),
+	},
+	{
+		name: "scripts", cause: "mkdir -p /etc/vipd/scripts; chmod g+w /etc/vipd",
+		finding: "scripts in /etc/vipd/scripts do not run",
+		follow:  described("/etc/vipd can be written by others than root; chmod go-w it", "chmod go-w /etc/vipd"),
+	},
+	{
+		name:    "source address",
+		cause:   "ip route add 198.51.100.0/24 dev uplink",
+		finding: "use the virtual IP 203.0.113.100 as their source",
+		follow:  described("add a permanent address in the subnet of 203.0.113.100 to uplink", "ip address add 203.0.113.11/24 dev uplink"),
+		undo:    "ip route delete 198.51.100.0/24",
+	},
+	{
+		name: "deprecated prefix", cause: "echo 1 >/proc/sys/net/ipv6/conf/uplink/forwarding",
+		finding: "does not advertise its prefix",
+		follow: func(f doctor.Finding) string {
+			_, address, _ := strings.Cut(f.Remedy, "write ")
+			return fmt.Sprintf(`sed -i 's|"2001:db8::100/64"|%s|' /root/spec.yaml; vipctl apply -f /root/spec.yaml`, address)
+		},
+	},
+	{
+		name: "proxy", cause: "ip -6 neighbour add proxy 2001:db8::100 dev eth0",
+		finding: "proxies neighbour discovery", follow: printed(".+"),
+	},
+	{
+		name: "class", cause: "tc qdisc add dev uplink root handle 7800: pfifo",
+		finding: "uses the handle 7800:", follow: described("choose a handle below 400:", "tc qdisc replace dev uplink root handle 3ff: pfifo"),
+	},
+	{
+		name:    "missing address",
+		cause:   "echo 'listen: [192.168.1.11, 10.1.1.1]' >" + nodeFile,
+		finding: "no interface has the address 10.1.1.1",
+		follow:  described("bring up the interface that has it", "ip address add 10.1.1.1/24 dev uplink"), undo: "rm " + nodeFile,
+	},
+	{
+		name: "node file", cause: "echo 'lisen: 192.168.1.11' >" + nodeFile,
+		finding: "lisen", follow: described("check it with: vipd --check", "sed -i s/lisen/listen/ "+nodeFile+"; vipd --check"),
+	},
+	{
+		name:    "full disk",
+		cause:   "mount -t tmpfs -o size=210M none /mnt; mkdir /mnt/{data,junk}; fallocate -l 50M /mnt/junk/f; echo 'data_dir: /mnt/data' >" + nodeFile,
+		finding: "MiB left",
+		follow:  func(f doctor.Finding) string { return printed("du .*")(f) + " | grep /mnt/junk && rm -r /mnt/junk" }, undo: "rm " + nodeFile,
+	},
+	{
+		name:    "port",
+		cause:   "systemctl stop vipd; systemd-run -u squatter systemd-socket-activate -l 0.0.0.0:7957 true; until ss -tln | grep :7957; do :; done",
+		finding: "another program uses TCP port 7957",
+		follow: func(f doctor.Finding) string {
+			return printed("ss -[^`]*")(f) + " | grep systemd-socket && systemctl stop squatter && systemctl start vipd"
+		},
+	},
+}
+
+const remedySpecification = `
+groups:
+- {name: web, interface: eth0, addresses: [192.168.1.100/24], vrrp: {virtual_router_id: 51}}
+- {name: out, interface: uplink, addresses: [203.0.113.100/24, "2001:db8::100/64"], nodes: [host1], probe: false}
+`
+
+// Each remedy makes its finding go away, and leaves a cluster that works.
+func TestLongDoctorRemedies(t *testing.T) {
+	s := newScenario(t, debianWithDNF, builtPackage(t))
+	h := s.hosts[0]
+	s.each((*host).boot)
+	s.each(func(h *host) { h.run("nft flush ruleset; apt install ./vipd_*.deb && systemctl start vipd") })
+	h.run("ip link add uplink up type veth peer far && ip link set far up && vipctl init")
+	for _, other := range s.hosts[1:] {
+		other.input("vipctl join -", h.run("vipctl token"))
+	}
+	h.input("cat >/root/spec.yaml && vipctl apply -f /root/spec.yaml && vipctl status --wait", remedySpecification)
+	for _, m := range mistakes {
+		s.part(m.name, func() {
+			h.makeAndMend(m)
+			h.run("vipctl status --wait")
+			s.hosts[1].run("until ! vipctl doctor | grep -E 'host1 (refuses|cannot be reached|accepts TCP)'; do sleep .2; done")
+			h.run(interactiveShell + m.undo)
+		})
+	}
+}
+
+// vipd has not been told to take the members of a new bond from systemd-networkd, which then has nothing left to manage.
+func TestHostFollowsBondRemedies(t *testing.T) {
+	s := newBondScenario(t)
+	h, netplan := s.hosts[0], networkPrograms[1]
+	h.mask(append(netplan.others, "nginx")...)
+	h.write(netplan.file, netplan.text)
+	h.boot()
+	h.run("until ip route | grep 10.5.0.0; do sleep .2; done; dpkg -i /vipd_*.deb && systemctl start vipd")
+	h.input("cat >"+nodeFile, s.document("docs/bonds.md", "## Let vipd build a bond").block("bonds:"))
+	h.makeAndMend(mistake{cause: "true", finding: "and will remove it from bond0", follow: printed(".+")})
+	h.checkBond("after the remedy")
+	h.makeAndMend(mistake{
+		cause:   "systemctl unmask systemd-networkd-wait-online; systemctl enable systemd-networkd-wait-online",
+		finding: "systemd-networkd manages no interface", follow: printed(".+"),
+	})
+}
+
+func (h *host) makeAndMend(m mistake) {
+	h.Helper()
+	h.run(interactiveShell + m.cause)
+	found := h.findings(m.finding)
+	if len(found) == 0 {
+		h.Fatalf("doctor has missed it:\n%s", h.run("vipctl doctor || true"))
+	}
+	isAboutVRRP := func(f doctor.Finding) bool { return strings.Contains(f.Text, "VRRP") }
+	if found[0].About == "firewall" && !slices.ContainsFunc(found, isAboutVRRP) {
+		h.Errorf("doctor has missed that the firewall drops adverts: %+v", found)
+	}
+	var followed []string
+	for _, f := range found {
+		if commands := m.follow(f); !slices.Contains(followed, commands) {
+			h.Logf("%s: %s", f.Text, commands)
+			h.run(interactiveShell + commands)
+			followed = append(followed, commands)
+		}
+	}
+	h.Await("the finding goes away", func(context.Context) error {
+		if left := h.findings(m.finding); len(left) > 0 {
+			return fmt.Errorf("doctor says %+v", left)
+		}
+		return nil
+	})
+}
+
+// findings returns the findings of `vipctl doctor` that contain some text.
+func (h *host) findings(text string) []doctor.Finding {
+	h.Helper()
+	var result struct{ Findings []doctor.Finding }
+	h.Must(json.Unmarshal([]byte(h.run("vipctl doctor -o json || true")), &result))
+	return slices.DeleteFunc(result.Findings, func(f doctor.Finding) bool { return !strings.Contains(f.Text, text) })
+}
