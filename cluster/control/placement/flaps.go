@@ -8,9 +8,6 @@ import (
 	"vipd/cluster/core/state"
 )
 
-// maxFlaps limits the result of [Flaps.Update] so that a health report fits in a datagram.
-const maxFlaps = 64
-
 // DampingTime returns how long a flapping node must be stable before it is preferred for g again. 0 disables damping.
 func DampingTime(g *state.Group) time.Duration {
 	if g.Damping == nil {
@@ -65,7 +62,7 @@ func (f *Flaps) Update(s *state.State, node string, health func() NodeHealth, no
 		}
 	}
 	slices.Sort(damped)
-	return damped[:min(len(damped), maxFlaps)]
+	return damped
 }
 
 // update reports whether the damping continues. The stable period restarts whenever something fails or recovers on the

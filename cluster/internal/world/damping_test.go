@@ -1,6 +1,7 @@
 package world
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -49,5 +50,25 @@ func TestDampedHostReplacesHolderWithFailingCheck(t *testing.T) {
 		w.stays("g1", other, 10*time.Second)
 		other.SetService(false)
 		w.awaitHolder("g1", flapper, 3*time.Second)
+	})
+}
+
+// Damping protects every group of a host, however many there are.
+func TestManyGroupsAreDamped(t *testing.T) {
+	var groups []string
+	for i := 1; i <= 100; i++ {
+		groups = append(groups, fmt.Sprintf("- {name: g%d, interface: eth0, addresses: [10.0.1.%[1]d/24], checks: [http], priorities: {a: 150}}\n", i))
+	}
+	Play(t, withWitness(serviceNetwork, groups...), func(w *World) {
+		w.judgeOnlySafety()
+		a, b := w.Host("a"), w.Host("b")
+		for range 2 {
+			w.awaitHolder("g99", a, settleTimeout)
+			a.SetService(false)
+			w.awaitHolder("g99", b, checkFailoverTime)
+			w.Sleep(time.Second)
+			a.SetService(true)
+		}
+		w.stays("g99", b, 15*time.Second)
 	})
 }
