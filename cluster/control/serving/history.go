@@ -21,7 +21,10 @@ import (
 const releaseReportedFor = 1500 * time.Millisecond
 
 // recordTakeovers passes on the takeovers that the log has confirmed.
-func (r *Reconciler) recordTakeovers(cluster health.Cluster, o observation, p plan, served []state.Holding) {
+func (r *Reconciler) recordTakeovers(o observation, p plan, served []state.Holding) {
+	// A holder reports why it yields before it releases anything, but that report may be newer than the beginning of this step.
+	latest := r.opts.Health.Cluster()
+	latest.State = o.view
 	confirmed := r.takeovers.update(takeoverInput{
 		now:           r.opts.Clock.Now(),
 		view:          o.view,
@@ -33,7 +36,7 @@ func (r *Reconciler) recordTakeovers(cluster health.Cluster, o observation, p pl
 		downtimeSince: r.opts.MaxDowntime,
 		quorumLoss:    r.opts.LastLoss(),
 		heldElsewhere: o.heldElsewhere,
-		whyYielded:    yieldReasons(cluster, o.groups),
+		whyYielded:    yieldReasons(latest, o.groups),
 	})
 	if len(confirmed) > 0 {
 		r.opts.RecordTakeovers(confirmed)

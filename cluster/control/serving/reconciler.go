@@ -242,7 +242,7 @@ func (r *Reconciler) step() (settled bool) {
 	unitHandovers := r.executeUnits(cluster.Own(), o, p, actions.serve, update)
 
 	if update.Complete && o.fallback == nil {
-		r.recordTakeovers(cluster, o, p, actions.serve)
+		r.recordTakeovers(o, p, actions.serve)
 	}
 	r.noteReleases(o, actions.serve)
 	// This follows recordTakeovers, because subscribers call Unrecorded.
