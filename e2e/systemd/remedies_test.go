@@ -63,8 +63,17 @@ var mistakes = []mistake{
 		finding: "chain INPUT of table filter drops", follow: printed(upToClause), undo: "nft delete table ip filter",
 	},
 	{
-		name: "ufw", cause: "ufw --force enable",
-		finding: "chain INPUT of table filter drops", follow: printed(upToClause), undo: "ufw disable",
+		name: "iptables without state", cause: "for chain in INPUT OUTPUT; do iptables -A $chain -j REJECT; done",
+		finding: "of table filter drops", follow: printed(upToClause), undo: "nft delete table ip filter",
+	},
+	{
+		name:    "nftables without state",
+		cause:   "nft add table inet f; for h in input output; do nft add chain inet f $h { type filter hook $h priority 0\\; policy drop\\; }; done",
+		finding: "of table f drops", follow: printed(upToClause), undo: "nft delete table inet f",
+	},
+	{
+		name: "ufw", cause: "ufw default deny outgoing; ufw --force enable",
+		finding: "of table filter drops", follow: printed(upToClause), undo: "ufw disable",
 	},
 	{
 		name: "firewalld", cause: "apt install -y firewalld; systemctl start firewalld",
@@ -158,7 +167,9 @@ func TestLongDoctorRemedies(t *testing.T) {
 		s.part(m.name, func() {
 			h.makeAndMend(m)
 			h.run("vipctl status --wait")
-			s.hosts[1].run("until ! vipctl doctor | grep -E 'host1 (refuses|cannot be reached|accepts TCP)'; do sleep .2; done")
+			for _, from := range s.hosts[:2] {
+				from.run("until ! vipctl doctor | grep -E 'host. (refuses|cannot be reached|accepts TCP)'; do sleep .2; done")
+			}
 			h.run(interactiveShell + m.undo)
 		})
 	}

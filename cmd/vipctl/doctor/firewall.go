@@ -4,12 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 )
 
-// packet is the first packet of a connection or request from a peer, or a part of the exchange that resets a client.
+// packet is a packet between this node and a peer, or a part of the exchange that resets a client.
 type packet struct {
 	what     string
 	protocol byte
@@ -17,12 +18,14 @@ type packet struct {
 	ipv6     bool
 	link     *net.Interface // through which it passes; nil: unknown
 
+	isOutgoing bool
+	isReply    bool   // it comes from the port of a connection's server
 	isReset    bool   // it belongs to an established connection, but has no socket
 	sourcePort uint16 // 0: unknown, as for port
 }
 
 // checkFirewall evaluates the nftables ruleset, which includes the rules of iptables-nft, to see whether it drops
-// packets from other nodes. It reports only definite drops, and assumes that a rule it does not understand may accept
+// packets between the nodes. It reports only definite drops, and assumes that a rule it does not understand may accept
 // the packet.
 func (h Host) checkFirewall(context.Context) []Finding {
 	conn, err := nftables.New()
@@ -39,13 +42,13 @@ func droppedPackets(conn *nftables.Conn, packets []packet) (found []Finding) {
 		return nil // The kernel check reports why.
 	}
 	for _, c := range chains {
-		isInput := c.Hooknum != nil && *c.Hooknum == *nftables.ChainHookInput
-		if !isInput || c.Table.Family == nftables.TableFamilyARP {
+		if c.Hooknum == nil || !slices.Contains([]nftables.ChainHook{*nftables.ChainHookInput, *nftables.ChainHookOutput}, *c.Hooknum) {
 			continue
 		}
+		isOutput := *c.Hooknum == *nftables.ChainHookOutput
 		table := rulesetOf(conn, c.Table, chains)
 		for _, p := range packets {
-			if !familyMatches(c.Table.Family, p.ipv6) || !table.drops(c, p) {
+			if p.isOutgoing != isOutput || !familyMatches(c.Table.Family, p.ipv6) || !table.drops(c, p) {
 				continue
 			}
 			found = append(found, Finding{
@@ -59,16 +62,24 @@ func droppedPackets(conn *nftables.Conn, packets []packet) (found []Finding) {
 	return found
 }
 
-// allowCommand returns a command that makes the chain accept the packet from one peer. The operator fills in the
+// allowCommand returns a command that makes the chain accept the packet for one peer. The operator fills in the
 // peer's address.
 func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
 	const perPeer = "; run it with each peer's address for PEER"
 	protocol := map[byte]string{unix.IPPROTO_UDP: "udp", unix.IPPROTO_TCP: "tcp"}[p.protocol]
-	match := fmt.Sprintf("%s dport %d", protocol, p.port)
+	peer, ufwPeer := "s", "from PEER to any"
+	if p.isOutgoing {
+		peer, ufwPeer = "d", "out to PEER"
+	}
+	var match, iptablesMatch string
 	richMatch := fmt.Sprintf("port port=%d protocol=%s", p.port, protocol)
-	if p.port == 0 {
-		match = "meta l4proto vrrp"
-		richMatch = "protocol value=vrrp"
+	switch {
+	case p.isReply:
+		match, iptablesMatch = fmt.Sprintf("tcp sport %d", p.sourcePort), fmt.Sprintf("-p tcp --sport %d", p.sourcePort)
+	case p.port != 0:
+		match, iptablesMatch = fmt.Sprintf("%s dport %d", protocol, p.port), fmt.Sprintf("-p %s --dport %d", protocol, p.port)
+	default:
+		match, iptablesMatch, richMatch = "meta l4proto vrrp", "-p vrrp", "protocol value=vrrp"
 	}
 	richSource := "family=ipv4 source address=PEER"
 	if p.ipv6 {
@@ -76,20 +87,17 @@ func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
 	}
 	_, usesUFW := table.rules[map[bool]string{false: "ufw-user-input", true: "ufw6-user-input"}[p.ipv6]] // The chain may be empty.
 	switch {
-	case c.Table.Name == "firewalld": // It recreates the table from its own configuration.
+	case c.Table.Name == "firewalld" && !p.isOutgoing: // It recreates the table from its own configuration.
 		return fmt.Sprintf("firewall-cmd --permanent --add-rich-rule='rule %s %s accept' && firewall-cmd --reload%s, "+
 			"and with --zone if the interface is not in the default zone", richSource, richMatch, perPeer)
-	case usesUFW && p.port != 0:
-		return fmt.Sprintf("ufw allow from PEER to any port %d%s", p.port, perPeer)
+	case usesUFW && p.port != 0 && !p.isReply:
+		return fmt.Sprintf("ufw allow %s port %d%s", ufwPeer, p.port, perPeer)
 	case belongsToIptables(c):
-		ports := fmt.Sprintf("-p %s --dport %d", protocol, p.port)
-		if p.port == 0 {
-			ports = "-p vrrp"
-		}
-		return fmt.Sprintf("%s -s PEER %s -j ACCEPT%s, and add the rules to the firewall's configuration", insertCommand(c), ports, perPeer)
+		return fmt.Sprintf("%s -%s PEER %s -j ACCEPT%s, and add the rules to the firewall's configuration",
+			insertCommand(c), peer, iptablesMatch, perPeer)
 	}
-	return fmt.Sprintf("%s %s saddr PEER %s accept%s, and add the rules to the firewall's configuration, such as /etc/nftables.conf",
-		insertCommand(c), ipKeyword(p.ipv6), match, perPeer)
+	return fmt.Sprintf("%s %s %saddr PEER %s accept%s, and add the rules to the firewall's configuration, such as /etc/nftables.conf",
+		insertCommand(c), ipKeyword(p.ipv6), peer, match, perPeer)
 }
 
 func nameOf(c *nftables.Chain) string {
@@ -121,26 +129,28 @@ func ipKeyword(ipv6 bool) string {
 	return "ip"
 }
 
-// packets returns the packets that other nodes and routers send to this one.
+// packets returns the packets that this node exchanges with the others, and those that it gets from routers.
 func (h Host) packets() []packet {
 	const protocolVRRP = 112
 	var all []packet
+	gossip, cluster := uint16(h.File.GossipPort), uint16(h.File.ClusterPort)
 	for _, listen := range h.File.Listen {
-		fromNodes := func(what string, protocol byte, port int) packet {
-			p := packet{protocol: protocol, port: uint16(port), ipv6: listen.Is6(), link: linkOf(listen)}
-			if protocol == unix.IPPROTO_UDP {
-				p.sourcePort = p.port // Nodes normally use the same one.
-			}
-			p.what = fmt.Sprintf("%s port %d from other nodes", what, port)
-			if len(h.File.Listen) > 1 {
-				p.what += " at " + listen.String()
-			}
-			return p
+		var at string
+		if len(h.File.Listen) > 1 {
+			at = " at " + listen.String()
 		}
-		all = append(all,
-			fromNodes("datagrams to UDP", unix.IPPROTO_UDP, h.File.GossipPort),
-			fromNodes("connections to TCP", unix.IPPROTO_TCP, h.File.GossipPort),
-			fromNodes("connections to TCP", unix.IPPROTO_TCP, h.File.ClusterPort))
+		add := func(p packet, what string, port uint16) {
+			p.ipv6, p.link = listen.Is6(), linkOf(listen)
+			for _, direction := range []string{"from", "to"} {
+				p.isOutgoing, p.what = direction == "to", fmt.Sprintf("%s port %d %s other nodes%s", what, port, direction, at)
+				all = append(all, p)
+			}
+		}
+		add(packet{protocol: unix.IPPROTO_UDP, port: gossip, sourcePort: gossip}, "datagrams to UDP", gossip) // Nodes normally use the same port.
+		for _, port := range []uint16{gossip, cluster} {
+			add(packet{protocol: unix.IPPROTO_TCP, port: port}, "connections to TCP", port)
+			add(packet{protocol: unix.IPPROTO_TCP, sourcePort: port, port: unusedPort, isReply: true}, "replies of TCP", port)
+		}
 	}
 	if h.Spec == nil {
 		return all

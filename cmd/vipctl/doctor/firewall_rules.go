@@ -138,6 +138,11 @@ func (r ruleset) match(exprs []expr.Any, p packet) (result expr.Verdict, certain
 			}
 		case *expr.Reject:
 			return expr.Verdict{Kind: expr.VerdictDrop}, certain
+		case *expr.Target:
+			if e.Name == "REJECT" {
+				return expr.Verdict{Kind: expr.VerdictDrop}, certain
+			}
+			certain = false
 		case *expr.Verdict:
 			return *e, certain
 		default:
@@ -208,7 +213,7 @@ func isInvertedOwner(m *expr.Match) bool {
 
 // state returns the bit of the packet's state in conntrack.
 func (p packet) state() uint16 {
-	if p.isReset {
+	if p.isReset || p.isReply {
 		return uint16(expr.CtStateBitESTABLISHED)
 	}
 	return uint16(expr.CtStateBitNEW)
