@@ -41,18 +41,18 @@ groups:
 
   # --- Placement ---
 
-  # The priority of each node. The highest is preferred, and a node with 0 never holds the group.
+  # The priority of each node, up to 254. The highest is preferred, and 0 excludes a node.
   priorities: {n1: 150, n3: 0}
-  # The priority of the nodes that are not listed in priorities. Default: 100
+  # The priority of the nodes that are not listed in priorities, 1 to 254. Default: 100
   priority: 100
   # Whether a node with a higher priority takes the group from its holder. A holder whose prepare
   # script is running is never preempted. Default: true, or false with prepare, service or attach
   preempt: true
-  # How long a node must have had the higher priority before it preempts. Default: 0s
+  # How long a node must have had the higher priority before it preempts, up to 1000s. Default: 0s
   preempt_delay: 10s
   # A node that loses the group twice within a minute is not preferred again until it has been
   # stable for this long, unless the holder's check fails. It is also how long a failed service
-  # check or probe counts against a node, but at least 5s. 0s disables damping. Default: 1m
+  # check or probe counts against a node, but at least 5s. Up to 1h; 0s disables it. Default: 1m
   damping: 1m
   # Only these nodes may hold the group. Default: all nodes
   nodes: [n1, n2, n3]
@@ -76,7 +76,7 @@ groups:
   # checks, and those with `about: role`, always release. Default: keep, or release with routed or
   # a vrrp section
   on_shared_failure: keep
-  # How much a node's priority drops for each missing link of a bond that carries the addresses. By
+  # How much a node's priority drops for each missing link of the addresses' bond, up to 253. By
   # default, a missing link costs 10 when a new holder is chosen, but never causes a move.
   link_weight: 20
   # What nodes without quorum do. With release, they serve nothing. With vrrp, they elect a holder
@@ -152,7 +152,7 @@ groups:
     advert_int: 1s
     # At most 8 bytes, for version 2 only.
     auth_pass: secret
-    # The priority that the cluster advertises. Default: the highest priority of its nodes
+    # The priority that the cluster advertises, 1 to 255. Default: the highest priority of its nodes
     priority: 120
     # Sends adverts to these addresses by unicast, and ignores adverts from others. If the list has
     # both external routers and some of the nodes, the unlisted nodes cannot hold the group.
@@ -202,11 +202,11 @@ checks:
 
   # 100ms to 1h. Default: 1s
   interval: 2s
-  # A run that takes longer is aborted and counts as a failure. Default: the interval
+  # A run that takes longer is aborted and counts as a failure. 10ms to 1h. Default: the interval
   timeout: 1s
-  # How many consecutive failures make the check fail. At most one per interval counts. Default: 1
+  # How many consecutive failures make the check fail, up to 1000. One per interval counts. Default: 1
   fall: 2
-  # How many consecutive successes make it recover. Default: 1
+  # How many consecutive successes make it recover, up to 1000. Default: 1
   rise: 1
   # The effect on the node's priority, from -254 to 254, as in keepalived. A negative weight applies
   # while the check fails, and a positive one while it succeeds. With 0, a node on which the check
@@ -230,10 +230,11 @@ checks:
 - name: site
   http: http://192.0.2.10/
   about: service
-  # How long the service may take to pass the check for the first time. Default: 10s
+  # How long the service may take to pass the check for the first time, up to 1h. Default: 10s
   start_period: 30s
 
 # Succeeds if a name server returns a record. `dns: example.org` asks 127.0.0.1 for an A record.
+# The other types are AAAA, CNAME, MX, NS, PTR, SOA, SRV and TXT.
 - {name: resolver, dns: {name: example.org, server: "127.0.0.1:53", type: AAAA}}
 # Succeeds if the port accepts a connection.
 - {name: port, tcp: "127.0.0.1:443"}
