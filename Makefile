@@ -15,7 +15,7 @@ BUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
 TEST := go test -timeout 1h -vet=off -ldflags=-s
 
 .DEFAULT_GOAL := help
-.PHONY: help build install package release keep repository lint demo chaos fuzz bench compare setup clean
+.PHONY: help build install package release keep repository lint demo chaos fuzz bench setup clean
 .PHONY: test in-real-time in-virtual-time test-unit test-race test-pure test-importer test-e2e
 .PHONY: test-world test-scenarios test-schedules
 .PHONY: test-long long-world long-e2e long-race long-arm long-searches long-bare test-release overlay simulator search replay
@@ -208,23 +208,13 @@ fuzz: ## run every fuzz target for FUZZTIME (30s) each
 # The hosts' files must be on a disk, or writes and memory pressure cannot be measured. On Debian 13, /tmp is in memory.
 BENCH := TMPDIR=/var/tmp VIPD_BIN=$(CURDIR)/bin bin/bench
 
-bench: ## measure vipd beside keepalived and write docs/benchmarks.md (needs root; about 20 minutes)
+# PRODUCTS and FAULTS select single cells, by the names in docs/measurements.md. The page is then left alone.
+bench: ## measure vipd beside keepalived and Pacemaker, and write docs/measurements.md (needs root; about half an hour)
 	@[ "$$(id -u)" = 0 ] || { echo "make bench creates network namespaces: run it as root" >&2; exit 1; }
 	@.ci/setup bench
 	@$(MAKE) --no-print-directory build
 	$(BUILD) -o bin/bench ./e2e/bench
-	$(BENCH) benchmark
-
-# PRODUCTS and FAULTS select single cells, by the names in docs/comparison.md. The page is then left alone.
-# QUICK=1 runs all products at the same time, and repeats the faults only until FOR has passed.
-RUNS ?= 3
-compare: ## compare vipd with five alternatives and write docs/comparison.md (needs root; hours, or 15 minutes with QUICK=1)
-	@[ "$$(id -u)" = 0 ] || { echo "make compare creates network namespaces: run it as root" >&2; exit 1; }
-	@.ci/setup compare
-	@$(MAKE) --no-print-directory build
-	$(BUILD) -o bin/bench ./e2e/bench
-	$(BENCH) compare $(if $(QUICK),-quick $(FOR)) $(if $(RESUME),-resume) \
-		-runs "$(RUNS)" -products "$(PRODUCTS)" -faults "$(FAULTS)"
+	$(BENCH) run $(if $(RESUME),-resume) -products "$(PRODUCTS)" -faults "$(FAULTS)"
 
 setup: ## install the prerequisites of all targets
 	@.ci/setup long

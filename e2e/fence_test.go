@@ -128,7 +128,7 @@ var daemonFailures = []fault{faultNamed("kill -9"), faultNamed("suspended")}
 
 // A firewall reload costs a healthy holder nothing, and does not let a failed one keep its addresses.
 //
-// The second part assumes, as docs/design.md does, that the helper process gets a CPU within an eighth of a lease. The
+// The second part assumes, as cluster/core/exceptions.md does, that the helper process gets a CPU within an eighth of a lease. The
 // Makefile therefore lists this test in RUN_ALONE.
 func TestFlushedFirewall(t *testing.T) {
 	t.Parallel()

@@ -30,7 +30,7 @@ import (
 // formerReleases has a directory for each commit that is upgraded from, with the specifications for its clusters.
 const formerReleases = "testdata/upgrade"
 
-// Two hosts and a witness are upgraded from each release, one at a time and as docs/operations.md says.
+// Two hosts and a witness are upgraded from each release, one at a time and as docs/upgrade.md says.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	lab.Require(t)

@@ -17,7 +17,7 @@ import (
 // buildTimeout is the time for building a vipd of a future version.
 const buildTimeout = 5 * time.Minute
 
-// A cluster is upgraded node by node, as described in docs/operations.md, without interruption. New commands are
+// A cluster is upgraded node by node, as described in docs/upgrade.md, without interruption. New commands are
 // rejected until all nodes can read them.
 func TestLongRollingUpgrade(t *testing.T) {
 	t.Parallel()

@@ -1,4 +1,4 @@
-# On a tag v1.2.3: the files of that release. They are signed and served from elsewhere, see docs/releases.md: no forge has the key.
+# On a tag v1.2.3: the files of that release. They are signed and served from elsewhere, see packaging/README.md: no forge has the key.
 name: release
 on:
   push: {tags: ["v*"]}

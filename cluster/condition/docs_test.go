@@ -35,20 +35,16 @@ func TestTroubleshootingPageIsCurrent(t *testing.T) {
 	}
 }
 
-// conditionsAsMarkdown returns an index of the codes, followed by an entry for each.
+// conditionsAsMarkdown returns an entry for each code, the most severe first.
 func conditionsAsMarkdown() string {
-	var index, entries strings.Builder
+	var text strings.Builder
 	for _, severity := range []Severity{Critical, Warning, Info} {
-		var links []string
+		fmt.Fprintf(&text, "\n### Severity: %s\n", severity)
 		for _, d := range Definitions() {
-			if d.Severity != severity {
-				continue
+			if example := OfGroup(d.Code, "GROUP", "NODE", ""); d.Severity == severity {
+				fmt.Fprintf(&text, "\n#### %s\n\n**%s.** %s\n", d.Code, example.Message(), example.Remedy())
 			}
-			links = append(links, fmt.Sprintf("[%s](#%[1]s)", d.Code))
-			example := OfGroup(d.Code, "GROUP", "NODE", "")
-			fmt.Fprintf(&entries, "\n### %s\n\n**%s.** (%s)\n\n%s\n", d.Code, example.Message(), severity, example.Remedy())
 		}
-		fmt.Fprintf(&index, "| %s | %s |\n", severity, strings.Join(links, ", "))
 	}
-	return "\n| severity | codes |\n|---|---|\n" + index.String() + entries.String()
+	return text.String()
 }

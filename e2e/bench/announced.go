@@ -6,29 +6,22 @@ import (
 	"fmt"
 	"os"
 	"syscall"
-	"time"
 
 	"github.com/vishvananda/netlink"
 )
 
-// announcedFaults are those of which a host learns at once. The first three leave the address reachable, so they count until
+// announcedFaults are those of which a host learns at once. They leave the address reachable, so they count until
 // another host replies.
 var announcedFaults = []fault{
-	{id: "process", title: "A tracked process dies", prepare: findTrackedProcess, inject: killTrackedProcess, killsService: true},
-	{id: "carrier", title: "A tracked interface loses its carrier", inject: pullTrackedLink, killsService: true},
-	{id: "file", title: "A tracked file changes", inject: writeTrackedFile, killsService: true},
-	daemonCrash,
-	partitionedHolder,
+	{id: "process", title: "A tracked process dies", prepare: findTrackedProcess, inject: killTrackedProcess, keepsReplying: true},
+	{id: "carrier", title: "A tracked interface loses its carrier", inject: pullTrackedLink, keepsReplying: true},
+	{id: "file", title: "A tracked file changes", inject: writeTrackedFile, keepsReplying: true},
 }
 
-// announcedSettings returns the products that track a process, an interface and a file.
-func announcedSettings(bin string) []setting {
-	const window = 3 * time.Second
-	return []setting{
-		{id: "vipd:tracking", product: tracking{vipd{bin: bin, tracks: true}}, window: window},
-		{id: "vipd:tracking-100", product: tracking{vipd{bin: bin, tracks: true, addresses: 400}}, window: window},
-		{id: "keepalived:tracking", product: tracking{keepalived{advert: 100 * time.Millisecond, tracks: true}}, window: window},
-	}
+// withTracked gives the setting's machines a process, an interface and a file for its product to track.
+func (s setting) withTracked() setting {
+	s.product = tracking{s.product}
+	return s
 }
 
 const (
@@ -49,7 +42,10 @@ func (t tracking) start(ctx context.Context, m *machine) error {
 }
 
 func (t tracking) bootstrap(ctx context.Context, c *cluster) error {
-	return t.product.(bootstrapper).bootstrap(ctx, c)
+	if b, ok := t.product.(bootstrapper); ok {
+		return b.bootstrap(ctx, c)
+	}
+	return nil
 }
 
 // findTrackedProcess keeps the search for the process out of the measurement.

@@ -49,13 +49,6 @@ func (c cell) median() string {
 	return c.describeDowntime(func(recovered cell) string { return formatDuration(recovered.medianDowntime()) })
 }
 
-// medianAndWorst formats the median downtime and, in parentheses, the worst.
-func (c cell) medianAndWorst() string {
-	return c.describeDowntime(func(recovered cell) string {
-		return fmt.Sprintf("%s (%s)", formatDuration(recovered.medianDowntime()), formatDuration(recovered.worstDowntime()))
-	})
-}
-
 // medianAndRange formats the median downtime and, in parentheses, the best and the worst.
 func (c cell) medianAndRange() string {
 	return c.describeDowntime(func(recovered cell) string {

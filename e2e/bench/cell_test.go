@@ -31,9 +31,6 @@ func TestSummaryOfMixedRuns(t *testing.T) {
 // A run in which the VIP stayed down has no failover time.
 func TestMedianLeavesOutRunsThatStayedDown(t *testing.T) {
 	down := trial{Downtime: 3 * time.Second, EndedDown: true}
-	if got, want := (cell{{Downtime: time.Second}, down, down}).medianAndWorst(), "1.0 s (1.0 s), **down** (2/3)"; got != want {
-		t.Errorf("median and worst = %q, want %q", got, want)
-	}
 	mixed := cell{{Downtime: 2 * time.Second}, {Downtime: time.Second}, down}
 	if got, want := mixed.medianAndRange(), "1.5 s (1.0 s to 2.0 s), **down** (1/3)"; got != want {
 		t.Errorf("median and range = %q, want %q", got, want)

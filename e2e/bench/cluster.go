@@ -46,7 +46,7 @@ type cluster struct {
 
 // openCluster builds a lab, starts the product and waits until it is ready. The caller must close the cluster.
 func openCluster(ctx context.Context, s setting, probeInterval time.Duration) (*cluster, error) {
-	l, err := lab.Create(ctx, lab.Options{Hosts: cmp.Or(s.hosts, defaultHosts)})
+	l, err := lab.Create(ctx, lab.Options{Hosts: cmp.Or(s.hosts, defaultHosts), SecondNetwork: s.hasSecondNetwork})
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +93,6 @@ func (c *cluster) provision(ctx context.Context, m *machine) error {
 	if err := c.startEcho(m); err != nil {
 		return err
 	}
-	// Large clusters are never put under memory pressure, and their copies would take a lot of space.
-	if len(c.machines) == defaultHosts {
-		if err := m.copyPrograms(ctx, c.product.programs()); err != nil {
-			return err
-		}
-	}
 	return m.install(c.product.files(m.number))
 }
 
@@ -108,7 +102,6 @@ func (c *cluster) startEcho(m *machine) error {
 	if err != nil {
 		return err
 	}
-	m.echo = listener
 	c.services.Go(func() { serveEcho(c.servicesCtx, listener) })
 	return nil
 }
@@ -228,9 +221,6 @@ func (c *cluster) repair(ctx context.Context) error {
 		errs = append(errs, repair(ctx))
 	}
 	c.repairs = nil
-	if s, ok := c.product.(switchConfigurer); ok {
-		errs = append(errs, s.configureSwitch(ctx, c))
-	}
 	return errors.Join(errs...)
 }
 

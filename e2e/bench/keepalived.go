@@ -3,13 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
-
-	"vipd/e2e/lab"
 )
 
 // keepalived runs one VRRP instance, or one for every sixteen addresses. The tracked file exists only for planned moves.
@@ -18,11 +15,10 @@ type keepalived struct {
 	advert time.Duration
 	// addresses, if set, is the total number of addresses.
 	addresses int
-	// bfd makes the instance track a BFD session with the client, which stands for the gateway. keepalived's manual advises
-	// against tracking the other VRRP routers in that way.
-	bfd bool
-	// checked adds a health check of the echo server.
-	checked bool
+	// missedAdverts is after how many intervals a backup takes over. 0 selects the default of three.
+	missedAdverts int
+	// usesSecondLink sends the adverts on the second network.
+	usesSecondLink bool
 	// tracks adds what [tracking] needs.
 	tracks bool
 }
@@ -45,13 +41,6 @@ const keepalivedDemote = `track_file demote {
 }
 `
 
-const keepalivedCheck = `vrrp_script echo {
-  script /usr/bin/check-echo
-  user root
-  interval 1
-}
-`
-
 // keepalivedTracking uses a script, because track_process does not work in a network namespace.
 const keepalivedTracking = `vrrp_script process {
   script "/usr/bin/pgrep -x ` + trackedProcess + `"
@@ -64,25 +53,10 @@ track_file fault {
 }
 `
 
-// keepalivedBFDTuning protects the BFD process from a busy host.
-const keepalivedBFDTuning = `global_defs {
-  bfd_rt_priority 10
-  bfd_no_swap
-}
-`
-
-const keepalivedBFD = `bfd_instance %s {
-  neighbor_ip %s
-  min_rx 100
-  min_tx 100
-  multiplier 3
-}
-`
-
 const keepalivedInstance = `vrrp_instance web%d {
-  interface eth0
+  interface %s
   virtual_router_id %[1]d
-  priority %d
+  priority %[3]d
   advert_int %g
   virtual_ipaddress {
     %s
@@ -90,10 +64,9 @@ const keepalivedInstance = `vrrp_instance web%d {
 %s}
 `
 
-func (keepalived) programs() []string { return []string{"/usr/sbin/keepalived"} }
+func (keepalived) daemon() string { return "keepalived" }
 
 func (k keepalived) files(host int) map[string]string {
-	files := map[string]string{}
 	track := func(kind, name string) string { return fmt.Sprintf("  track_%s {\n    %s\n  }\n", kind, name) }
 	config := keepalivedDemote
 	tracked := track("file", "demote")
@@ -102,53 +75,27 @@ func (k keepalived) files(host int) map[string]string {
 		config = keepalivedTuning + config
 		advert = k.advert
 	}
-	if k.bfd {
-		config = keepalivedBFDTuning + config + fmt.Sprintf(keepalivedBFD, "gateway", clientAddress)
-		tracked += track("bfd", "gateway")
-	}
-	if k.checked {
-		files["/usr/bin/check-echo"] = checkScript
-		config += keepalivedCheck
-		tracked += track("script", "echo")
+	link, suffix := "eth0", ""
+	if k.usesSecondLink {
+		link, suffix = "eth1", " dev eth0"
+		tracked += track("interface", "eth0")
 	}
 	if k.tracks {
 		config += keepalivedTracking
 		tracked = track("script", "process") + track("interface", trackedLink) + track("file", "fault")
 	}
+	if k.missedAdverts > 0 {
+		tracked += fmt.Sprintf("  down_timer_adverts %d\n", k.missedAdverts)
+	}
 	for i, addresses := range slices.Collect(slices.Chunk(manyAddresses(k.addresses), 16)) {
 		config += fmt.Sprintf(keepalivedInstance,
-			i+1, vrrpPriority(host), advert.Seconds(), strings.Join(addresses, "\n    "), tracked)
+			i+1, link, vrrpPriority(host), advert.Seconds(), strings.Join(addresses, suffix+"\n    ")+suffix, tracked)
 	}
-	files["/etc/keepalived/keepalived.conf"] = config
-	return files
-}
-
-func (k keepalived) withServiceCheck() product {
-	k.checked = true
-	return k
+	return map[string]string{"/etc/keepalived/keepalived.conf": config}
 }
 
 func (keepalived) start(ctx context.Context, m *machine) error {
 	return m.spawn(ctx, "keepalived", "--dont-fork", "--log-console")
-}
-
-// bootstrap starts the other end of the BFD sessions, which is another keepalived. It ends with the lab.
-func (k keepalived) bootstrap(_ context.Context, c *cluster) error {
-	if !k.bfd {
-		return nil
-	}
-	config := keepalivedBFDTuning
-	for _, m := range c.machines {
-		config += fmt.Sprintf(keepalivedBFD, m.Name, hostAddress(m.number))
-	}
-	path := filepath.Join(c.lab.Client.Dir, "keepalived")
-	if err := writeFile(path+".conf", []byte(config), 0o644); err != nil {
-		return err
-	}
-	_, err := c.lab.Client.Start(lab.Spec{Name: "gateway", Path: "keepalived", Init: true, Args: []string{
-		"--dont-fork", "--log-console", "--use-file", path + ".conf", "--pid", path + ".pid", "--bfd_pid", path + "-bfd.pid",
-	}})
-	return err
 }
 
 func (keepalived) stop(_ context.Context, m *machine) error {

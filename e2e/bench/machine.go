@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,12 +23,8 @@ type machine struct {
 	*lab.Host
 	// number counts the hosts from 1.
 	number int
-	// programs are the executables of which the machine has its own copies.
-	programs []string
 	// needsReboot is set by faults that leave the product dead or confused.
 	needsReboot bool
-	// echo is the socket of the service. Closing it kills the service.
-	echo net.Listener
 	// tracked is the process that the product tracks, if it has been looked up.
 	tracked processes
 
@@ -39,8 +34,8 @@ type machine struct {
 	init atomic.Pointer[lab.Process]
 }
 
-// bootScript runs as PID 1 in the host's directory. Its arguments are the host name and the programs that have private
-// copies. At the end it only reaps orphans, which ignoring SIGCHLD achieves.
+// bootScript runs as PID 1 in the host's directory. Its argument is the host name. At the
+// end it only reaps orphans, which ignoring SIGCHLD achieves.
 //
 // The lab's directory may be below /var, which the script covers with the machine's own disk. --no-canonicalize keeps the
 // paths of the shared directories relative, because their absolute paths would lead to that disk.
@@ -56,8 +51,6 @@ mkdir /run/lock /run/power-off /run/common-storage
 mount --no-canonicalize --bind ../common-storage /run/common-storage
 mount --no-canonicalize --bind ../power-off /run/power-off
 echo "$1" >/proc/sys/kernel/hostname
-shift
-for program; do mount --bind "programs/${program##*/}" "$program"; done
 touch booted
 exec env --ignore-signal=CHLD sleep infinity
 `
@@ -78,22 +71,11 @@ func (m *machine) install(files map[string]string) error {
 	return nil
 }
 
-// copyPrograms gives the machine its own copies of executables. Otherwise all machines would share their pages, and
-// the kernel would not reclaim them for one machine alone.
-func (m *machine) copyPrograms(ctx context.Context, programs []string) error {
-	dir := filepath.Join(m.Dir, "programs")
-	// Dirty pages cannot be reclaimed either, hence the sync.
-	const script = `mkdir "$0" && cp --reflink=never "$@" "$0" && sync "$0"/*`
-	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", script, dir}, programs...)...)
-	m.programs = programs
-	return describeFailure(cmd.CombinedOutput())
-}
-
 // boot powers the machine on and connects its cable.
 func (m *machine) boot(ctx context.Context) error {
 	m.power.Lock()
 	defer m.power.Unlock()
-	args := append([]string{"--uts", "--ipc", "sh", "-ec", bootScript, "boot", m.Name}, m.programs...)
+	args := []string{"--uts", "--ipc", "sh", "-ec", bootScript, "boot", m.Name}
 	init, err := m.Start(lab.Spec{Name: "console", Path: "unshare", Args: args, Init: true})
 	if err != nil {
 		return err

@@ -28,13 +28,11 @@ func main() {
 func run(ctx context.Context, args []string, logger *log.Logger) error {
 	if len(args) > 0 {
 		switch args[0] {
-		case "compare":
-			return runComparison(ctx, args[1:], logger)
-		case "benchmark":
+		case "run":
 			return runBenchmark(ctx, args[1:], logger)
 		case "render":
-			return errors.Join(comparisonPage.regenerate(), benchmarkPage.regenerate())
+			return regenerate()
 		}
 	}
-	return errors.New("usage: bench compare|benchmark|render [flags]")
+	return errors.New("usage: bench run|render [flags]")
 }

@@ -22,8 +22,8 @@ const (
 )
 
 // massFailoverJob cuts off a host that holds a number of addresses. The downtime of its trial is that of the last address.
-func (r *runner) massFailoverJob(addresses int) job {
-	return job{id: massFailoverID, run: func(ctx context.Context, c *cluster) error {
+func (r *runner) massFailoverJob(addresses, round int) job {
+	return job{id: massFailoverID, round: round, run: func(ctx context.Context, c *cluster) error {
 		t, err := c.failOverAll(ctx, addresses)
 		if err != nil {
 			return err

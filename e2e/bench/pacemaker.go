@@ -9,19 +9,14 @@ import (
 
 // pacemaker runs Pacemaker and Corosync with an IPaddr2 resource, and with the power fencing that its manual requires. A
 // portblock resource tickles the clients. It starts after the address, so it adds no downtime.
-type pacemaker struct {
-	// tuned lowers Corosync's token timeout to 0.5 s and checks the address every second.
-	tuned bool
-	// checked adds a resource that monitors the echo server.
-	checked bool
-}
+type pacemaker struct{}
 
 const corosyncConfig = `totem {
   version: 2
   cluster_name: lab
   crypto_cipher: aes256
   crypto_hash: sha256
-%s}
+}
 logging {
   to_stderr: yes
 }
@@ -48,7 +43,7 @@ const pacemakerResources = `<resources>
         <nvpair id="address-netmask" name="cidr_netmask" value="24"/>
       </instance_attributes>
       <operations>
-        <op id="address-monitor" name="monitor" interval="%[2]s"/>
+        <op id="address-monitor" name="monitor" interval="10s"/>
       </operations>
     </primitive>
     <primitive id="tickle" class="ocf" provider="heartbeat" type="portblock">
@@ -56,37 +51,15 @@ const pacemakerResources = `<resources>
         <nvpair id="tickle-action" name="action" value="unblock"/>
         <nvpair id="tickle-ip" name="ip" value="%[1]s"/>
         <nvpair id="tickle-protocol" name="protocol" value="tcp"/>
-        <nvpair id="tickle-port" name="portno" value="%[3]d"/>
+        <nvpair id="tickle-port" name="portno" value="%[2]d"/>
         <nvpair id="tickle-dir" name="tickle_dir" value="/run/common-storage"/>
       </instance_attributes>
       <operations>
-        <op id="tickle-monitor" name="monitor" interval="%[2]s"/>
+        <op id="tickle-monitor" name="monitor" interval="10s"/>
       </operations>
     </primitive>
-%[4]s  </group>
+  </group>
 </resources>
-`
-
-// pacemakerCheck is the resource that monitors the echo server. With a migration-threshold of 1, Pacemaker moves the group at
-// the first failure instead of restarting the resource in place.
-const pacemakerCheck = `    <primitive id="echo" class="ocf" provider="lab" type="echo">
-      <meta_attributes id="echo-meta">
-        <nvpair id="echo-threshold" name="migration-threshold" value="1"/>
-      </meta_attributes>
-      <operations>
-        <op id="echo-monitor" name="monitor" interval="1s"/>
-      </operations>
-    </primitive>
-`
-
-// echoAgent is a resource agent that only monitors, because the echo server runs on every host. Exit code 7 means stopped.
-const echoAgent = `#!/bin/sh
-case $1 in
-meta-data) echo '<resource-agent name="echo"><version>1.0</version><parameters/><actions/></resource-agent>' ;;
-start) touch /run/echo ;;
-stop) rm -f /run/echo ;;
-monitor) [ -e /run/echo ] || exit 7; exec /usr/bin/check-echo ;;
-esac
 `
 
 // repairPortblock makes the machine's copy of the agent recognize its own rule. iptables 1.8.9 lists the protocol by number,
@@ -108,45 +81,20 @@ off | reboot)
 esac
 `
 
-func (pacemaker) programs() []string {
-	programs := []string{"/usr/sbin/corosync", "/usr/sbin/pacemakerd"}
-	for _, daemon := range []string{"attrd", "based", "controld", "execd", "fenced", "schedulerd"} {
-		programs = append(programs, "/usr/lib/pacemaker/pacemaker-"+daemon)
-	}
-	return programs
-}
+func (pacemaker) daemon() string { return "corosync" }
 
-func (p pacemaker) files(int) map[string]string {
-	var timing, nodes string
-	monitor := "10s"
-	if p.tuned {
-		timing = "  token: 500\n  token_coefficient: 0\n"
-		monitor = "1s"
-	}
+func (pacemaker) files(int) map[string]string {
+	var nodes string
 	for host := 1; host <= defaultHosts; host++ {
 		nodes += fmt.Sprintf("  node {\n    name: node%[1]d\n    nodeid: %[1]d\n    ring0_addr: %[2]s\n  }\n",
 			host, hostAddress(host))
 	}
-	var check string
-	if p.checked {
-		check = pacemakerCheck
-	}
-	files := map[string]string{
-		"/etc/corosync/corosync.conf":  fmt.Sprintf(corosyncConfig, timing, nodes),
+	return map[string]string{
+		"/etc/corosync/corosync.conf":  fmt.Sprintf(corosyncConfig, nodes),
 		"/etc/corosync/authkey":        strings.Repeat("a key that is used only in the lab\n", 4),
-		"/etc/pacemaker/resources.xml": fmt.Sprintf(pacemakerResources, vip, monitor, echoPort, check),
+		"/etc/pacemaker/resources.xml": fmt.Sprintf(pacemakerResources, vip, echoPort),
 		"/usr/sbin/fence_lab":          fenceAgent,
 	}
-	if p.checked {
-		files["/usr/bin/check-echo"] = checkScript
-		files["/usr/lib/ocf/resource.d/lab/echo"] = echoAgent
-	}
-	return files
-}
-
-func (p pacemaker) withServiceCheck() product {
-	p.checked = true
-	return p
 }
 
 func (pacemaker) start(ctx context.Context, m *machine) error {

@@ -52,12 +52,19 @@ func (f fixedAddress) start(ctx context.Context, m *machine) error {
 
 func (fixedAddress) ready(context.Context, *cluster, *machine) error { return nil }
 
+// packetBatch measures all of [packetSettings] on the cluster of the first, and on one more for each of the others.
+func (r *runner) packetBatch(bin string) batch {
+	settings := packetSettings(bin)
+	run := func(ctx context.Context, c *cluster) error { return r.measurePackets(ctx, c, settings[1:]) }
+	return batch{settings[0], []job{{id: packetsID, run: run}}}
+}
+
 // measurePackets records what the settings add to the CPU time of each workload. Their bursts alternate, because the speed of a
 // virtual machine changes from one second to the next.
-func (r *runner) measurePackets(ctx context.Context, settings []setting) (err error) {
-	var clusters []*cluster
+func (r *runner) measurePackets(ctx context.Context, baseline *cluster, settings []setting) (err error) {
+	clusters := []*cluster{baseline}
 	defer func() {
-		for _, c := range clusters {
+		for _, c := range clusters[1:] {
 			err = errors.Join(err, c.close())
 		}
 	}()
@@ -68,6 +75,7 @@ func (r *runner) measurePackets(ctx context.Context, settings []setting) (err er
 		}
 		clusters = append(clusters, c)
 	}
+	var costs []packetCost
 	for _, w := range workloads {
 		added, err := measureWorkload(ctx, w, clusters)
 		if err != nil {
@@ -75,9 +83,10 @@ func (r *runner) measurePackets(ctx context.Context, settings []setting) (err er
 		}
 		r.log.Printf("%s: %v", w.title, added)
 		for i, c := range clusters {
-			r.results.Packets = append(r.results.Packets, packetCost{Setting: c.id, Workload: w.id, Added: added[i]})
+			costs = append(costs, packetCost{Setting: c.id, Workload: w.id, Added: added[i]})
 		}
 	}
+	r.record(func(results *results) { results.Packets = costs })
 	return nil
 }
 

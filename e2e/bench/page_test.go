@@ -1,58 +1,49 @@
 package main
 
 import (
-	"encoding/xml"
 	"strings"
 	"testing"
 	"time"
 )
 
-// A page must render even if most jobs have failed, so that a run of hours is never lost.
+// The pages must render even if most jobs have failed, so that a run is never lost.
 func TestRenderIncompleteResults(t *testing.T) {
 	r := &results{
-		Trials:       []trial{{Setting: "vipd", Fault: cableCut.id, Downtime: 912 * time.Millisecond}},
-		LongestPause: map[string]time.Duration{"vipd": 750 * time.Millisecond},
-		Failed:       []string{"ctdb hang"},
+		Trials: []trial{{Setting: "vipd", Fault: cableCut.id, Downtime: 912 * time.Millisecond}},
+		Failed: []string{"vipd hang"},
 	}
-	for _, p := range []page{comparisonPage, benchmarkPage} {
-		files, err := p.render(r)
-		if err != nil {
-			t.Fatalf("render %s: %v", p.name, err)
+	files, err := render(r, readmeBegin+readmeEnd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := files["docs/measurements.md"]
+	for _, want := range []string{"| 910 ms (910 ms to 910 ms) |", "| n/a |", "vipd hang"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page does not contain %q", want)
 		}
-		document := files["docs/"+p.name+".md"]
-		for _, want := range []string{"910 ms with vipd", "n/a with", "ctdb hang"} {
-			if !strings.Contains(document, want) {
-				t.Errorf("%s.md does not contain %q", p.name, want)
-			}
-		}
-		if strings.Contains(document, " 0 MiB") {
-			t.Errorf("%s.md shows a cost that was not measured as zero", p.name)
-		}
-		if err := xml.Unmarshal([]byte(files["docs/"+p.name+".svg"]), &struct{}{}); err != nil {
-			t.Errorf("%s.svg: %v", p.name, err)
-		}
+	}
+	if strings.Contains(page, " 0 MiB") {
+		t.Error("the page shows a cost that was not measured as zero")
 	}
 }
 
 // The pages and the README's figures must be those of the saved results. To update them, run: go run ./e2e/bench render
 func TestPagesAreCurrent(t *testing.T) {
 	t.Chdir("../..")
-	for _, p := range []page{comparisonPage, benchmarkPage} {
-		r, err := loadResults(p.resultsPath())
-		if err != nil {
-			t.Fatal(err)
+	r, err := loadResults(resultsPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, err := render(r, readText("README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range files {
+		if readText(path) != want {
+			t.Errorf("%s is out of date", path)
 		}
-		files, err := p.render(r)
-		if err == nil && p.readmeSection != "" {
-			files["README.md"], err = p.updateReadme(readText("README.md"), r)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		for path, want := range files {
-			if readText(path) != want {
-				t.Errorf("%s is out of date", path)
-			}
+		if strings.Contains(want, notMeasured) {
+			t.Errorf("%s has a cell that the plan has not measured", path)
 		}
 	}
 }

@@ -11,9 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
 )
 
 // process is a process in a machine.
@@ -78,36 +75,6 @@ func (p process) cpuTime() time.Duration {
 		total += time.Duration(leadingNumber(fields[13])+leadingNumber(fields[14])) * 10 * time.Millisecond
 	}
 	return total
-}
-
-// pageOut makes the kernel reclaim the pages that the process has mapped from the given files, as it would under memory
-// pressure. Locked pages stay in memory.
-func (p process) pageOut(files []string) error {
-	pidfd, err := unix.PidfdOpen(p.handle.Pid, 0)
-	if errors.Is(err, unix.ESRCH) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer unix.Close(pidfd)
-	for line := range strings.Lines(p.read("maps")) {
-		if !slices.ContainsFunc(files, func(file string) bool { return strings.HasSuffix(line, file+"\n") }) {
-			continue
-		}
-		var start, end uintptr
-		if _, err := fmt.Sscanf(line, "%x-%x", &start, &end); err != nil {
-			return fmt.Errorf("parse mapping %q: %w", line, err)
-		}
-		region := unix.RemoteIovec{Base: start, Len: int(end - start)}
-		_, _, errno := unix.Syscall6(unix.SYS_PROCESS_MADVISE,
-			uintptr(pidfd), uintptr(unsafe.Pointer(&region)), 1, unix.MADV_PAGEOUT, 0, 0)
-		// EINVAL means that the region is locked. ESRCH and ENOMEM mean that the process has exited or called exec.
-		if errno != 0 && errno != unix.EINVAL && errno != unix.ESRCH && errno != unix.ENOMEM {
-			return fmt.Errorf("page out %s: %w", p.name, errno)
-		}
-	}
-	return nil
 }
 
 // processes is a set of processes in one machine.

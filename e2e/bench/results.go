@@ -17,14 +17,10 @@ import (
 
 // results holds everything that one run measured. The pages are rendered from it alone.
 type results struct {
-	// Command is the make command that repeats the run.
-	Command string        `json:"command"`
 	Started time.Time     `json:"started"`
 	Took    time.Duration `json:"took_ns"`
 	// Resumed counts how often the run was interrupted and continued. Took leaves out the time in between.
-	Resumed int `json:"resumed,omitempty"`
-	// Concurrent means that the settings were measured at the same time.
-	Concurrent    bool          `json:"concurrent"`
+	Resumed       int           `json:"resumed,omitempty"`
 	ProbeInterval time.Duration `json:"probe_interval_ns"`
 	Machine       string        `json:"machine"`
 	// Utilization is the share of all CPUs that was busy during the run, in percent.
@@ -54,7 +50,7 @@ func newResults(ctx context.Context, bin string, packages ...string) (*results, 
 	query := append([]string{"--show", "--showformat=${Package} ${source:Upstream-Version}\n"}, packages...)
 	packageVersions, err := exec.CommandContext(ctx, "dpkg-query", query...).Output()
 	if err != nil {
-		return nil, fmt.Errorf("look up the versions of %v (run .ci/setup compare to install them): %w", packages, err)
+		return nil, fmt.Errorf("look up the versions of %v (run .ci/setup bench to install them): %w", packages, err)
 	}
 	versions := strings.Replace(string(vipdVersion), " version ", " ", 1) + string(packageVersions)
 	return &results{
@@ -67,11 +63,11 @@ func newResults(ctx context.Context, bin string, packages ...string) (*results, 
 	}, nil
 }
 
-// resume adopts the measurements of an interrupted run. It returns an error unless that run had the same command, machine and
+// resume adopts the measurements of an interrupted run. It returns an error unless that run had the same machine and
 // versions. The jobs that failed have no result, so they count as not yet run.
 func (r *results) resume(earlier *results) error {
 	setup := func(r *results) string {
-		return strings.Join(append([]string{r.Command, r.Machine}, r.Versions...), ", ")
+		return strings.Join(append([]string{r.Machine}, r.Versions...), ", ")
 	}
 	if setup(earlier) != setup(r) {
 		return fmt.Errorf("cannot resume: the interrupted run was %q, but this one is %q", setup(earlier), setup(r))
@@ -83,6 +79,7 @@ func (r *results) resume(earlier *results) error {
 	r.Repeated = slices.Concat(earlier.Repeated, earlier.Failed)
 	r.Trials = earlier.Trials
 	r.Idle = earlier.Idle
+	r.Packets = earlier.Packets
 	maps.Copy(r.LongestPause, earlier.LongestPause)
 	return nil
 }
@@ -92,6 +89,8 @@ func (r *results) has(setting string, j job) bool {
 	switch j.id {
 	case idleID:
 		return len(r.idleCosts(setting)) > 0
+	case packetsID:
+		return len(r.Packets) > 0
 	case longestPauseID:
 		_, isMeasured := r.LongestPause[setting]
 		return isMeasured

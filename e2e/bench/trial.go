@@ -22,7 +22,7 @@ type trial struct {
 	Utilization int `json:"cpu_utilization_percent,omitempty"`
 	// Outages are the periods in which the client's requests were lost, in order.
 	Outages []time.Duration `json:"outages_ns,omitempty"`
-	// Downtime is the longest outage. If the fault kills the service, it is the time until another host replied.
+	// Downtime is the longest outage. If the holder keeps replying, it is the time until another host replied.
 	Downtime time.Duration `json:"downtime_ns,omitempty"`
 	// TwoHolders is the total time during which several hosts provably served the VIP.
 	TwoHolders time.Duration `json:"two_holders_ns,omitempty"`
@@ -102,7 +102,7 @@ func (c *cluster) runTrial(ctx context.Context, f fault) (trial, error) {
 	}
 
 	t := evaluate(report)
-	if f.killsService {
+	if f.keepsReplying {
 		t.countUntilMoved(report.Address(vip), injected)
 	}
 	t.Setting = c.id

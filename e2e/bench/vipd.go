@@ -10,9 +10,6 @@ import (
 	"syscall"
 )
 
-// shortestLease holds the arguments of `vipctl profile` for a lease of 22 ms, which is safe only on bare metal.
-const shortestLease = "--lease 22ms --renew 5ms --margin 5ms"
-
 // vipd is set up as in the README, except that all three hosts can hold the VIP. Like keepalived, it prefers the first host.
 // Damping is off, because the trials repeat a fault more than once a minute.
 type vipd struct {
@@ -26,18 +23,19 @@ type vipd struct {
 	extraGroups int
 	// addresses, if set, is the total number of addresses. They are in groups of four, which all prefer the first host.
 	addresses int
-	// fallback sets `on_quorum_loss: vrrp`.
-	fallback bool
-	// checked adds a health check of the echo server.
-	checked bool
+	// hasTwoLinks makes the hosts listen on the second network too.
+	hasTwoLinks bool
 	// tracks adds the checks for [tracking].
 	tracks bool
 }
 
-func (v vipd) programs() []string { return []string{filepath.Join(v.bin, "vipd")} }
+func (vipd) daemon() string { return "vipd" }
 
 func (v vipd) files(host int) map[string]string {
 	node := fmt.Sprintf("listen: %s\n", hostAddress(host))
+	if v.hasTwoLinks {
+		node = fmt.Sprintf("listen: [%s, %s]\n", hostAddress(host), secondAddress(host))
+	}
 	if v.witness && host == 3 {
 		node += "witness: true\n"
 	}
@@ -46,14 +44,7 @@ func (v vipd) files(host int) map[string]string {
 
 func (v vipd) specification() string {
 	options := "priorities: {node1: 120, node2: 110}, damping: 0s"
-	if v.fallback {
-		options += ", on_quorum_loss: vrrp"
-	}
 	text := "groups:\n"
-	if v.checked {
-		options += ", checks: [echo]"
-		text = fmt.Sprintf("checks:\n- {name: echo, tcp: \"127.0.0.1:%d\", interval: 1s}\n", echoPort) + text
-	}
 	if v.tracks {
 		options += ", checks: [process, link, file]"
 		text = fmt.Sprintf("checks:\n- {name: process, process: %s}\n- {name: link, interface: %s}\n- {name: file, file: %s, weight: 0}\n",
@@ -72,11 +63,6 @@ func (v vipd) specification() string {
 		text += fmt.Sprintf("- {name: extra%d, interface: eth0, addresses: [%s/24]}\n", i, address)
 	}
 	return text
-}
-
-func (v vipd) withServiceCheck() product {
-	v.checked = true
-	return v
 }
 
 func (v vipd) start(ctx context.Context, m *machine) error {

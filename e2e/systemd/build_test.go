@@ -20,7 +20,7 @@ const (
 	newerVersion = "1000.0.0"
 )
 
-// releaser builds and publishes releases as docs/releases.md describes, with throwaway keys.
+// releaser builds and publishes releases as packaging/README.md describes, with throwaway keys.
 type releaser struct {
 	*testing.T
 	dir        string

@@ -9,7 +9,7 @@ import (
 func TestAddressesEndWithTheLease(t *testing.T) {
 	const (
 		hasAddress = "ip -o address | grep -qF 192.168.1.100/"
-		// allowance is the "about a second" of docs/design.md, and the time that the commands take.
+		// allowance is the "about a second" of cluster/core/exceptions.md, and the time that the commands take.
 		allowance = 2 * time.Second
 	)
 	s := newScenario(t, debian, builtPackage(t))

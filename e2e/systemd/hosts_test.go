@@ -186,7 +186,7 @@ grep -r . /proc/sys/net/ipv4/conf /proc/sys/net/ipv6/conf 2>/dev/null | sort`
 func (s *scenario) uninstall() {
 	w := s.watch()
 	before := time.Now()
-	d := s.document("docs/operations.md", "## Uninstall")
+	d := s.document(installPage, "## Uninstall")
 	h := s.hosts[0]
 	h.run(d.command("vipctl leave"))
 	w.awaitHolder("host2")
@@ -314,7 +314,7 @@ func (s *scenario) upgradeHolder() {
 	w := s.watch()
 	before := time.Now()
 	checkRequests := s.sendRequests()
-	steps := s.document("docs/operations.md", "## Upgrade or restart").block("apt install")
+	steps := s.document("docs/upgrade.md", "## Upgrade or restart").block("apt install")
 	h.run("export DEBIAN_FRONTEND=noninteractive; " + steps)
 	h.run(`set -e
 		dpkg-query -W vipd | grep -q later

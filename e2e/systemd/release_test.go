@@ -99,7 +99,7 @@ func (s *scenario) installRelease() {
 		h.run(removeSources)
 		h.openPorts()
 		h.inventory = h.run(inventory)
-		h.run("export REPOSITORY=" + repositoryURL + "\n" + s.page("docs/releases.md").block("install.sh"))
+		h.run("export REPOSITORY=" + repositoryURL + "\n" + s.page(installPage).block("install.sh"))
 		h.run("systemctl enable --now vipd")
 	})
 	s.hosts[0].run("vipctl init")
@@ -116,7 +116,7 @@ func (s *scenario) installRelease() {
 func (s *scenario) upgradeRelease() {
 	w := s.watch()
 	before := time.Now()
-	steps := s.document("docs/operations.md", "## Upgrade or restart").block("restart-hold")
+	steps := s.document("docs/upgrade.md", "## Upgrade or restart").block("restart-hold")
 	for _, h := range s.hosts {
 		h.run(strings.Replace(steps, "apt install ./vipd_NEW.deb", h.packages().upgrade, 1))
 		h.run("vipctl status | grep -E '^" + h.Name + " .* " + newerVersion + " '")

@@ -90,7 +90,7 @@ func (c *Client) addressesInPlay() []*address {
 // exceeds that sum for any time left with which an address is acquired, unless one of the limits below applies.
 func (c *Client) headStartFor(left time.Duration) time.Duration {
 	// An unusually long grant gets no larger head start, because package lease keeps refreshing the fence's timeout for it.
-	// docs/design.md lists the cases in which the fence can still close first.
+	// ../exceptions.md lists the cases in which the fence can still close first.
 	left = min(left, c.timing.Lease) // for a grant under an earlier, slower profile
 	limit := c.timing.Renew * 3 / 2  // for the long lease of a restart-hold
 	return min(left/5+5*time.Millisecond, limit)

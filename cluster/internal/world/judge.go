@@ -49,7 +49,7 @@ type terms struct {
 // keepalivedFailover is how long keepalived takes to replace a silent master by default.
 const keepalivedFailover = 3600 * time.Millisecond
 
-// downtimes is the table: the longest downtime of a group that an event touches. docs/design.md promises it. Never change it to
+// downtimes is the table: the longest downtime of a group that an event touches. docs/guarantees.md promises it. Never change it to
 // accept what a user would call an outage.
 func downtimes(t terms) map[row]time.Duration {
 	handover := 20*time.Millisecond + t.roundTrip + t.release + t.prepare

@@ -12,7 +12,7 @@ import (
 
 // Users are promised what the judge demands.
 func TestTableIsDocumented(t *testing.T) {
-	design, err := os.ReadFile("../../../docs/design.md")
+	design, err := os.ReadFile("../../../docs/guarantees.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestTableIsDocumented(t *testing.T) {
 		_, line, _ := strings.Cut(string(design), fmt.Sprintf("\n| %s |", r))
 		line, _, _ = strings.Cut(line, "\n")
 		if !strings.HasSuffix(line, fmt.Sprintf("| %v |", downtime)) {
-			t.Errorf("docs/design.md says %q about %q, want %v", line, r, downtime)
+			t.Errorf("docs/guarantees.md says %q about %q, want %v", line, r, downtime)
 		}
 	}
 }

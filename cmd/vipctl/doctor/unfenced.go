@@ -17,7 +17,7 @@ import (
 	"vipd/vip/fence"
 )
 
-// checkUnfenced finds the paths on which this host could serve a virtual IP without a lease. docs/design.md lists them
+// checkUnfenced finds the paths on which this host could serve a virtual IP without a lease. cluster/core/exceptions.md lists them
 // under "When split brain is possible".
 func (h Host) checkUnfenced(context.Context) []Finding {
 	virtual := h.virtualIPs()

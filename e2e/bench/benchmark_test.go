@@ -48,7 +48,7 @@ func TestResume(t *testing.T) {
 	}
 	jobs := append([]job{r.idleJob(), r.longestPauseJob()}, r.trialJobs([]fault{cableCut}, 3)...)
 	var remaining []string
-	for _, j := range (batch{settings: []setting{{id: "vipd"}}, jobs: jobs}).without(r.results).jobs {
+	for _, j := range (batch{setting{id: "vipd"}, jobs}).without(r.results).jobs {
 		remaining = append(remaining, j.id)
 	}
 	if want := []string{idleID, cableCut.id, cableCut.id}; !slices.Equal(remaining, want) || r.results.failure() != nil {
