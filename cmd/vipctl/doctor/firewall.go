@@ -139,8 +139,9 @@ func (h Host) packets() []packet {
 		if len(h.File.Listen) > 1 {
 			at = " at " + listen.String()
 		}
+		link := linkOf(listen)
 		add := func(p packet, what string, port uint16) {
-			p.ipv6, p.link = listen.Is6(), linkOf(listen)
+			p.ipv6, p.link = listen.Is6(), link
 			for _, direction := range []string{"from", "to"} {
 				p.isOutgoing, p.what = direction == "to", fmt.Sprintf("%s port %d %s other nodes%s", what, port, direction, at)
 				all = append(all, p)
