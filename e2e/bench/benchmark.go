@@ -67,19 +67,22 @@ func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error 
 // selectCells returns the batches of some settings, with only some of their jobs. Both lists are comma-separated IDs.
 func selectCells(batches []batch, products, faults string) ([]batch, error) {
 	batches, err := selectByID(batches, products, func(b batch) string { return b.setting.id })
+	if err != nil {
+		return nil, err
+	}
 	var jobs []job
 	for _, b := range batches {
 		jobs = append(jobs, b.jobs...)
 	}
-	if err == nil {
-		jobs, err = selectByID(jobs, faults, func(j job) string { return j.id })
+	if jobs, err = selectByID(jobs, faults, func(j job) string { return j.id }); err != nil {
+		return nil, err
 	}
 	for i := range batches {
 		batches[i].jobs = slices.DeleteFunc(batches[i].jobs, func(j job) bool {
 			return !slices.ContainsFunc(jobs, func(selected job) bool { return selected.id == j.id })
 		})
 	}
-	return batches, err
+	return batches, nil
 }
 
 // printCells prints the medians of the trials. The log already has all other results.

@@ -34,8 +34,8 @@ type machine struct {
 	init atomic.Pointer[lab.Process]
 }
 
-// bootScript runs as PID 1 in the host's directory. Its argument is the host name. At the
-// end it only reaps orphans, which ignoring SIGCHLD achieves.
+// bootScript runs as PID 1 in the host's directory. Its argument is the host name. Once the machine is up, it ignores
+// SIGCHLD, so that the kernel reaps the orphans.
 //
 // The lab's directory may be below /var, which the script covers with the machine's own disk. --no-canonicalize keeps the
 // paths of the shared directories relative, because their absolute paths would lead to that disk.

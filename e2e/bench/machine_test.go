@@ -9,7 +9,7 @@ import (
 	"vipd/e2e/need"
 )
 
-// `make compare` keeps its labs in /var/tmp, which a machine's own disk hides. The power switch and the shared storage must
+// `make bench` keeps its labs in /var/tmp, which a machine's own disk hides. The power switch and the shared storage must
 // work there, or Pacemaker could neither fence a host nor reset connections.
 func TestMachineSharesDirectories(t *testing.T) {
 	t.Setenv("TMPDIR", "/var/tmp")

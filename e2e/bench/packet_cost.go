@@ -52,7 +52,8 @@ func (f fixedAddress) start(ctx context.Context, m *machine) error {
 
 func (fixedAddress) ready(context.Context, *cluster, *machine) error { return nil }
 
-// packetBatch measures all of [packetSettings] on the cluster of the first, and on one more for each of the others.
+// packetBatch returns the batch that measures the cost per packet. Its cluster runs the baseline, and its only job opens a cluster
+// for each other setting, because all of them must run at once.
 func (r *runner) packetBatch(bin string) batch {
 	settings := packetSettings(bin)
 	run := func(ctx context.Context, c *cluster) error { return r.measurePackets(ctx, c, settings[1:]) }

@@ -45,7 +45,8 @@ func regenerate() error {
 	return nil
 }
 
-// render returns the pages by path. In the README, it replaces only the generated part.
+// render returns the text of each generated page, keyed by its path. readme is the current README, of which only the part between
+// readmeBegin and readmeEnd changes.
 func render(r *results, readme string) (map[string]string, error) {
 	before, rest, hasBegin := strings.Cut(readme, readmeBegin)
 	_, after, hasEnd := strings.Cut(rest, readmeEnd)

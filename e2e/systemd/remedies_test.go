@@ -18,10 +18,11 @@ type mistake struct {
 	finding     string // a part of its text
 	// follow returns the commands of an operator who has read a finding.
 	follow func(doctor.Finding) string
-	undo   string // what else the next mistake needs
+	undo   string // commands that restore the host for the next mistake
 }
 
-// printed runs the part of a finding that a pattern matches. A rule for a peer is added for each.
+// printed follows a remedy that contains a command, which is the part that pattern matches. A command with the placeholder PEER
+// runs once for each other host.
 func printed(pattern string) func(doctor.Finding) string {
 	return func(f doctor.Finding) string {
 		command := regexp.MustCompile(pattern).FindString(f.Remedy)
@@ -32,7 +33,8 @@ func printed(pattern string) func(doctor.Finding) string {
 	}
 }
 
-// described stands for a remedy in prose, which has to contain some words.
+// described follows a remedy that is written in prose, by running commands that do what it says. The test fails if the finding no
+// longer contains the given words, because the commands may then be outdated.
 func described(words, commands string) func(doctor.Finding) string {
 	return func(f doctor.Finding) string {
 		if !strings.Contains(f.Text+"\n"+f.Remedy, words) {
