@@ -247,15 +247,18 @@ func (h *Host) serves(ip netip.Addr) bool {
 		return false
 	}
 	for _, address := range h.addresses {
-		expired := address.owner != nil && address.until <= h.kernelTime.now()
-		if address.Prefix.Addr() != ip || expired {
+		if address.Prefix.Addr() != ip {
+			continue
+		}
+		now := h.kernelTime.now() // This is slow in virtual time, and clients ask all the time.
+		if address.owner != nil && address.until <= now {
 			continue
 		}
 		if h.fence == nil {
 			return true
 		}
 		held, guarded := h.fence.guarded[ip]
-		return !guarded || held && h.kernelTime.now() < h.fence.until
+		return !guarded || held && now < h.fence.until
 	}
 	return false
 }
