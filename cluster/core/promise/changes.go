@@ -10,6 +10,9 @@ import (
 // PerDatagram is how many claims or grants fit into a datagram of 1400 bytes. A client requests the rest at once.
 const PerDatagram = 40
 
+// maxAhead limits a burst of datagrams to what a switch and a socket can queue.
+const maxAhead = 16
+
 // Changes holds the latest value of each address that changed, up to and including change number Upto. The sender
 // repeats whatever the receiver has not acknowledged, so lost, duplicated and reordered messages need no other handling.
 type Changes[T any] struct {
@@ -47,10 +50,32 @@ func (j *journal[T]) after(known uint64) Changes[T] {
 		news = news[:PerDatagram]
 		c.Upto = news[PerDatagram-1].number
 	}
-	for _, v := range news {
-		c.List = append(c.List, v.value)
-	}
+	c.List = valuesOf(news)
 	return c
+}
+
+// ahead returns further datagrams to send with next, so that a large move does not take a round trip for each. sent is the latest
+// change that has been sent ahead before.
+//
+// They have no Upto, because the receiver cannot tell whether it has missed one. It applies them without an acknowledgement, and
+// gets the same changes again in order.
+func (j *journal[T]) ahead(next Changes[T], sent *uint64) (datagrams []Changes[T]) {
+	if len(next.List) < PerDatagram {
+		return nil
+	}
+	news := slices.SortedFunc(j.since(max(*sent, next.Upto)), compareNumbers)
+	for chunk := range slices.Chunk(news[:min(len(news), maxAhead*PerDatagram)], PerDatagram) {
+		*sent = chunk[len(chunk)-1].number
+		datagrams = append(datagrams, Changes[T]{List: valuesOf(chunk)})
+	}
+	return datagrams
+}
+
+func valuesOf[T any](changes []numbered[T]) (values []T) {
+	for _, c := range changes {
+		values = append(values, c.value)
+	}
+	return values
 }
 
 // since iterates over the changes after number known, in no particular order.

@@ -23,6 +23,7 @@ func (c *Client) sendRequests(now uptime.Instant) []ClientAction {
 	}
 
 	var actions []ClientAction
+	previous := c.lastRequest
 	for _, voter := range c.voters.Names {
 		p := c.peers[voter]
 		// A request without a session releases everything, so it must wait until revoked addresses are removed.
@@ -30,13 +31,28 @@ func (c *Client) sendRequests(now uptime.Instant) []ClientAction {
 		if mustWait || (!toAll && !p.renewNow) {
 			continue
 		}
-		if len(actions) == 0 {
-			c.lastRequest++
-		}
 		p.renewNow = false
-		actions = append(actions, SendRequest{To: voter, Request: c.requestTo(now, p)})
+		for i, request := range c.requestsTo(now, p) {
+			request.Number = previous + 1 + uint64(i)
+			c.lastRequest = max(c.lastRequest, request.Number)
+			actions = append(actions, SendRequest{To: voter, Request: request})
+		}
 	}
 	return actions
+}
+
+// requestsTo returns the requests that are due in a session, without their numbers. Claims are sent ahead only after the voter has
+// acknowledged some, because it takes any other session for an empty one.
+func (c *Client) requestsTo(now uptime.Instant, p *peer) (requests []RenewRequest) {
+	next := c.requestTo(now, p)
+	if c.hasLease && p.claimsAcked != 0 {
+		for _, claims := range c.claims.ahead(next.Claims, &p.claimsSent) {
+			ahead := next
+			ahead.Claims = claims
+			requests = append(requests, ahead)
+		}
+	}
+	return append(requests, next) // This comes last, because a voter ignores a request that another has overtaken.
 }
 
 // requestTo returns the next request of a session. It names the end of the lease, which therefore counts from now, however late the
@@ -45,7 +61,6 @@ func (c *Client) requestTo(now uptime.Instant, p *peer) RenewRequest {
 	request := RenewRequest{
 		LeaseID:     c.id,
 		Session:     p.session,
-		Number:      c.lastRequest,
 		Lease:       c.timing.Lease,
 		Expiry:      now.Add(c.timing.Lease),
 		ConfigIndex: c.voters.Index,

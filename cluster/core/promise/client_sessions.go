@@ -16,7 +16,8 @@ type peer struct {
 	expiry          uptime.Instant // of this voter's grants
 	grantsAcked     uint64         // the client knows the voter's grants up to this change
 	claimsAcked     uint64         // the voter knows the client's claims up to this change
-	hasMoreGrants   bool           // its latest response was full
+	claimsSent      uint64         // see [journal.ahead]
+	hasMoreGrants   bool           // its latest response was full, and had new grants
 	renewNow        bool           // a request to this voter is due at once
 	roundTrip       time.Duration  // smoothed; 0 if unknown
 }
@@ -56,7 +57,8 @@ func (c *Client) handleResponse(now uptime.Instant, r RenewResponse) {
 	switch {
 	case r.Session == p.session:
 		c.recordAcknowledgement(p, r)
-		c.recordGrants(p, r.Grants.List)
+		hasNew := c.recordGrants(p, r.Grants.List)
+		p.hasMoreGrants = hasNew && len(r.Grants.List) == PerDatagram
 		c.recordChallengers(p, r.Challengers)
 	case r.Session != 0 && r.Session == p.previousSession:
 		// The response is late. Naming the previous session again would end the current one and its grants.
@@ -74,9 +76,9 @@ func (c *Client) handleResponse(now uptime.Instant, r RenewResponse) {
 // recordAcknowledgement extends a session. If claims or grants are left to exchange, the next request is due at once.
 func (c *Client) recordAcknowledgement(p *peer, r RenewResponse) {
 	hasMoreClaims := p.claimsAcked < r.ClaimsAcked && r.ClaimsAcked < c.claims.last
-	p.hasMoreGrants = len(r.Grants.List) == PerDatagram
+	hasMoreGrants := len(r.Grants.List) == PerDatagram && p.grantsAcked < r.Grants.Upto
 	// An earlier response in the same batch may have made a request due already.
-	p.renewNow = p.renewNow || hasMoreClaims || (p.hasMoreGrants && p.grantsAcked < r.Grants.Upto)
+	p.renewNow = p.renewNow || hasMoreClaims || hasMoreGrants
 	p.number = r.Number
 	p.expiry = max(p.expiry, r.Expiry)
 	p.claimsAcked = max(p.claimsAcked, r.ClaimsAcked)
@@ -84,9 +86,10 @@ func (c *Client) recordAcknowledgement(p *peer, r RenewResponse) {
 }
 
 // recordGrants counts the grants that name a current claim. Any other is for an address that the client has released since.
-func (c *Client) recordGrants(p *peer, grants []Grant) {
+func (c *Client) recordGrants(p *peer, grants []Grant) (hasNew bool) {
 	for _, grant := range grants {
 		if a := c.addresses[grant.Address]; a != nil && a.Number == grant.Number {
+			hasNew = hasNew || a.granted&p.bit == 0
 			a.granted |= p.bit
 			a.vacant &^= p.bit
 			if grant.Vacant {
@@ -95,6 +98,7 @@ func (c *Client) recordGrants(p *peer, grants []Grant) {
 			c.inPlay = nil
 		}
 	}
+	return hasNew
 }
 
 // resetSession switches to another session with a voter and discards that voter's grants.

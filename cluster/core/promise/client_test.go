@@ -456,3 +456,44 @@ func TestHolderHurriesToClaimAtANewVoter(t *testing.T) {
 		t.Errorf("the holder repeats its claims only after %v", wait)
 	}
 }
+
+// The clients of a group wait from its release until the successor has its grants, however many other groups move too.
+func TestLargeMoveTakesOneRoundTrip(t *testing.T) {
+	v, now := started("n1")
+	holder, successor := NewClient(7, 0, fast), NewClient(8, 0, fast)
+	var addresses []netip.Addr
+	for ip := x1; len(addresses) < 10*PerDatagram+1; ip = ip.Next() {
+		addresses = append(addresses, ip)
+	}
+	forEach := func(event func(netip.Addr) ClientEvent) (events Batch[ClientEvent]) {
+		for _, ip := range addresses {
+			events = append(events, event(ip))
+		}
+		return events
+	}
+	want := func(rank int) ClientEvent {
+		return forEach(func(ip netip.Addr) ClientEvent { return Want{Address: ip, Generation: 1, Rank: rank} })
+	}
+	for rank, c := range []*Client{holder, successor} {
+		exchange(now, c, v, VotersCommitted{1, []string{"n1"}})
+		exchange(now, c, v, want(rank))
+	}
+	exchange(now, holder, v, want(None))
+
+	var requests Batch[VoterEvent]
+	for _, action := range holder.Step(now, forEach(func(ip netip.Addr) ClientEvent { return Removed{ip} })) {
+		if send, ok := action.(SendRequest); ok {
+			requests = append(requests, send.Request)
+		}
+	}
+	var responses Batch[ClientEvent]
+	for _, action := range v.Step(now, requests) {
+		if response, ok := action.(RenewResponse); ok {
+			responses = append(responses, response)
+		}
+	}
+	acquired := slices.DeleteFunc(successor.Step(now, responses), func(a ClientAction) bool { _, is := a.(Acquire); return !is })
+	if len(acquired) != len(addresses) || successor.AwaitsGrants(now) {
+		t.Errorf("the successor has %d of %d addresses; awaits more: %t", len(acquired), len(addresses), successor.AwaitsGrants(now))
+	}
+}

@@ -10,9 +10,13 @@ import (
 func (v *Voter) responses() (actions []VoterAction) {
 	responses := v.ended
 	for s := range v.toAnswer {
-		responses = append(responses, v.responseTo(s))
+		next := s.grants.after(s.grantsAcked)
+		responses = append(responses, v.responseTo(s, next))
+		for _, grants := range s.grants.ahead(next, &s.grantsSent) {
+			responses = append(responses, v.responseTo(s, grants))
+		}
 	}
-	slices.SortFunc(responses, func(a, b RenewResponse) int { return cmp.Compare(a.LeaseID, b.LeaseID) })
+	slices.SortStableFunc(responses, func(a, b RenewResponse) int { return cmp.Compare(a.LeaseID, b.LeaseID) })
 	for _, response := range responses {
 		actions = append(actions, response)
 	}
@@ -25,9 +29,8 @@ func (v *Voter) responses() (actions []VoterAction) {
 	return actions
 }
 
-// responseTo returns what the client of a session has not acknowledged yet, as far as one datagram has room for it.
-func (v *Voter) responseTo(s *session) RenewResponse {
-	grants := s.grants.after(s.grantsAcked)
+// responseTo returns a response with some grants of a session, and the challengers for which the datagram has room.
+func (v *Voter) responseTo(s *session, grants Changes[Grant]) RenewResponse {
 	// If there are too many challengers, all voters must report the same ones, so that a quorum agrees on them.
 	byAddress := func(a, b Claim) int { return a.Address.Compare(b.Address) }
 	return RenewResponse{
