@@ -105,16 +105,6 @@ func (o observation) mustLeave(g *state.Group) bool {
 	return o.mustYield(g) && o.fitness.Ineligible[g.Name] != ""
 }
 
-// hasBegunToLeave reports whether a successor has just taken a group that the node must leave.
-func (o observation) hasBegunToLeave() bool {
-	for name := range o.fitness.Ineligible {
-		if g := o.groups[name]; g != nil && o.served[name] != 0 && o.mustLeave(g) && o.countGranted(g) == 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // failsClients reports whether a group's clients would not be served on this node.
 func (o observation) failsClients(g *state.Group) bool {
 	// If the leader chose this node despite its refusal, no better node exists, so the move has to complete.
@@ -219,7 +209,7 @@ func (p *planner) claimGroups(o observation, result *plan) {
 	previous := p.partial
 	p.partial = map[string]partialGrant{}
 	p.recordYields(o)
-	hasBegunToLeave := o.hasBegunToLeave()
+	hasBegunToYield := p.hasBegunToYield(o)
 	for name, g := range o.groups {
 		rank := rankFor(o, g)
 		// The node goes on yielding after it has released the group, or it would compete with its successor. A later rank
@@ -237,7 +227,7 @@ func (p *planner) claimGroups(o observation, result *plan) {
 			}
 		}
 		// A voter names only as many challenged addresses as fit in a datagram. Failed groups should not wait for their turn.
-		followsOthers := hasBegunToLeave && o.mustLeave(g) && g.Release == nil && g.Service == "" && o.hasFitSuccessor(g)
+		followsOthers := hasBegunToYield && o.mustYield(g) && g.Release == nil && g.Service == "" && o.hasFitSuccessor(g)
 		if followsOthers || slices.ContainsFunc(g.Addresses, o.isChallenged) {
 			rank = lease.None
 		}
@@ -281,6 +271,17 @@ func (p *planner) recordYields(o observation) {
 			p.yielded[name] = generation
 		}
 	}
+}
+
+// hasBegunToYield reports whether a successor has just taken a group that the node had to yield.
+func (p *planner) hasBegunToYield(o observation) bool {
+	for name := range o.served {
+		_, hasYielded := p.yielded[name]
+		if g := o.groups[name]; g != nil && (hasYielded || o.mustLeave(g)) && o.countGranted(g) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // holderMayNotHaveClaimed reports whether a successor has to hold back its claim to an address.

@@ -98,7 +98,10 @@ func TestFailedGroupsFollowTheFirst(t *testing.T) {
 		"the first has left":  {func(*observation) {}, lease.None},
 		"the first is here":   {func(o *observation) { o.granted[first.IPs()[0]] = lease.Grant{} }, lease.Leave},
 		"no successor is fit": {func(o *observation) { o.hasFitSuccessor = func(*state.Group) bool { return false } }, lease.Leave},
-		"the second works":    {func(o *observation) { delete(o.fitness.Ineligible, "second") }, lease.Chosen},
+		"both only refuse": {func(o *observation) {
+			o.fitness = placement.NodeHealth{Refused: o.fitness.Ineligible}
+		}, lease.None},
+		"the second works": {func(o *observation) { delete(o.fitness.Ineligible, "second") }, lease.Chosen},
 	} {
 		view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(first, second))
 		for group := range view.Groups {
@@ -112,7 +115,7 @@ func TestFailedGroupsFollowTheFirst(t *testing.T) {
 			hasFitSuccessor: func(*state.Group) bool { return true },
 		}
 		tt.change(&o)
-		claims := new(planner).plan(o).claims
+		claims := (&planner{yielded: map[string]uint64{"first": 0}}).plan(o).claims
 		i := slices.IndexFunc(claims, func(c claim) bool { return c.group == "second" })
 		clustertest.Diff(t, name, tt.want, claims[i].Rank)
 	}
