@@ -138,11 +138,8 @@ func (s *Scheduler) decide(cluster health.Cluster) (*state.Command, time.Duratio
 	if len(plan.Moves) > 0 {
 		return &state.Command{Assign: &state.Assign{Moves: plan.Moves}}, 0
 	}
-	successors := placement.Successors(view, fitness)
-	for _, group := range deferred {
-		delete(successors, group) // The line must not change while the first node in it takes over.
-	}
-	if len(successors) > 0 {
+	// A line must not change while the first node in it takes over.
+	if successors := placement.Successors(view, fitness, deferred...); len(successors) > 0 {
 		return &state.Command{SetSuccessors: &state.SetSuccessors{Next: successors}}, 0
 	}
 

@@ -9,19 +9,25 @@ import (
 // maxSuccessors limits how many nodes are in line for a group behind its holder.
 const maxSuccessors = 4
 
-// Successors returns the new list of successors for each group whose list must change.
+// Successors returns the new list of successors for each group whose list must change, except for the frozen groups.
 //
 // The first successor is the node that [Decide] would choose if the holder failed, so a failover spreads groups in the
 // same way as any other placement. While the health of some node is unsettled, the lists only grow: that node keeps its
 // place, and a node that has become eligible need not wait for it.
-func Successors(s *state.State, h Health) map[string][]string {
+func Successors(s *state.State, h Health, frozen ...string) map[string][]string {
+	isFrozen := map[string]bool{}
+	for _, group := range frozen {
+		isFrozen[group] = true
+	}
 	isUnsettled := h.Unsettled(s)
 	changed := map[string][]string{}
 	holders := HoldersOf(s)
 	for holder := range s.Nodes {
 		held := s.AssignedTo(holder)
-		mayGrow := func(group string) bool { return hasRoomForAHost(s, s.Assignments[group]) }
-		if len(held) == 0 || (isUnsettled && !slices.ContainsFunc(held, mayGrow)) {
+		mayChange := func(group string) bool {
+			return !isFrozen[group] && (!isUnsettled || hasRoomForAHost(s, s.Assignments[group]))
+		}
+		if !slices.ContainsFunc(held, mayChange) {
 			continue
 		}
 		targets := Targets(IfFailed(s, holder), h, held)
@@ -40,6 +46,7 @@ func Successors(s *state.State, h Health) map[string][]string {
 			}
 			current := s.Assignments[group].Next
 			switch {
+			case isFrozen[group]:
 			case isUnsettled:
 				if longer := withNewcomers(current, candidates); len(longer) > len(current) {
 					changed[group] = longer

@@ -205,7 +205,7 @@ func newClusterInBurst(t *testing.T) *testCluster {
 	}
 	c.node("a").holderStuck = true
 	c.node("a").Claim(wants)
-	c.run(100 * time.Millisecond)
+	c.run(8 * time.Millisecond)
 	clustertest.Diff(t, "bytes that b has saved in the middle of the burst", 0, len(c.node("b").store.data))
 	return c
 }

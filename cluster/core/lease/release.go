@@ -25,7 +25,8 @@ func (l *Lease) isFenced(ip netip.Addr) bool {
 
 // ConfirmRemoved releases each revoked address that is gone from the host. remaining lists the virtual IPs that are still there.
 func (l *Lease) ConfirmRemoved(remaining []netip.Addr) {
-	l.release(func(ip netip.Addr) bool { return !slices.Contains(remaining, ip) && !l.gate.Fence.leaks(ip) })
+	isOnHost := setOf(remaining)
+	l.release(func(ip netip.Addr) bool { return !isOnHost[ip] && !l.gate.Fence.leaks(ip) })
 }
 
 // keepBlocking blocks revoked addresses until ctx ends.

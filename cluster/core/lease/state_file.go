@@ -22,7 +22,7 @@ const (
 	// costPerByte is about twenty times as long as a slow machine takes to save a byte.
 	costPerByte = 2 * time.Microsecond
 	// Saving pauses while the cost that time has not paid off yet exceeds maxDebt.
-	maxDebt = 200 * time.Millisecond
+	maxDebt = 50 * time.Millisecond
 )
 
 // savedState is what a process leaves to the next one of the same boot.
