@@ -26,7 +26,7 @@ func TestTablesOfFormerReleases(t *testing.T) {
 					tx.messages = append(tx.messages, m)
 				}
 			}
-			return batch, nil
+			return nil, nil
 		}
 		c, err := nftables.New(nftables.WithTestDial(record))
 		check(t, err)
@@ -40,7 +40,7 @@ func TestTablesOfFormerReleases(t *testing.T) {
 		}
 		return frozen.JSON(t, tx.messages)
 	}
-	layout := frozen.Marker{Name: "layout in this test", Value: 2}
+	layout := frozen.Marker{Name: "layout in this test", Value: 3}
 	frozen.Samples(t, "tables.json", layout, write, func(t *testing.T, sample []byte) {
 		nstest.Enter(t)
 		var w writer

@@ -26,11 +26,18 @@ const (
 	routingProtocol = 254
 )
 
+// maxHeld is three times the addresses of the largest specification. A set with a limit is a plain hash table, which is faster to
+// search, and which the kernel need not resize while addresses move.
+const maxHeld = 12000
+
 // addressSets describes the set of each kind of address. In the inet table, the names end in 4 or 6.
-var addressSets = [numKinds]struct{ name, comment string }{
-	guarded: {"guarded", "all virtual IPs of the cluster"},
-	held:    {"held", "virtual IPs that this host may serve while its lease is valid"},
-	shared:  {"shared", "virtual IPs for which only ARP and neighbour discovery are guarded"},
+var addressSets = [numKinds]struct {
+	name, comment string
+	limit         uint32 // 0 for none
+}{
+	guarded: {name: "guarded", comment: "all virtual IPs of the cluster"},
+	held:    {name: "held", comment: "virtual IPs that this host may serve while its lease is valid", limit: maxHeld},
+	shared:  {name: "shared", comment: "virtual IPs for which only ARP and neighbour discovery are guarded"},
 }
 
 // A table describes the structure of one of the two tables. It has no state.
@@ -64,6 +71,7 @@ func (t *table) defineSets(suffix string, keyType nftables.SetDatatype, kinds ..
 	for _, kind := range kinds {
 		set := &nftables.Set{
 			Table: t.nft, Name: addressSets[kind].name + suffix, KeyType: keyType, Comment: addressSets[kind].comment,
+			Size: addressSets[kind].limit,
 			// Without an ID, the library takes one from a global variable that it does not lock.
 			ID: t.timers.session.ID + 1 + uint32(len(t.addresses)),
 		}
