@@ -1,7 +1,9 @@
 package realtime
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 	"runtime"
 	"strconv"
 	"sync"
@@ -84,5 +86,30 @@ func TestRealtimeProcessors(t *testing.T) {
 		if got := realtimeProcessors(all); got != want {
 			t.Errorf("realtimeProcessors(%d) = %d, want %d", all, got, want)
 		}
+	}
+}
+
+// A cgroup without a real-time budget makes the kernel refuse the first request. strace does the same on any kernel.
+func TestRefusalLeavesTheHighestOrdinaryPriority(t *testing.T) {
+	const asChild = "VIPD_TEST_REFUSED"
+	if os.Getenv(asChild) != "" {
+		runtime.LockOSThread() // strace counts the calls of each thread.
+		if err := scheduleInRealtime(); !errors.Is(err, ErrNoBudget) {
+			t.Errorf("got %v, want ErrNoBudget", err)
+		}
+		for _, id := range threads(t) {
+			if attr, err := unix.SchedGetAttr(id, 0); err == nil && (attr.Policy != unix.SCHED_NORMAL || attr.Nice != -20) {
+				t.Errorf("thread %d has the policy %d and nice %d", id, attr.Policy, attr.Nice)
+			}
+		}
+		return
+	}
+	need.Root(t)
+	need.Tools(t, "strace")
+	child := exec.CommandContext(t.Context(), "strace", "-f", "-o", os.DevNull, "-e", "inject=sched_setattr:error=EPERM:when=1",
+		os.Args[0], "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), asChild+"=1")
+	if out, err := child.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
 	}
 }
