@@ -341,7 +341,7 @@ var table = []Definition{
 	{
 		Code: RestartHold, Severity: Warning,
 		Message: "{node} has a restart-hold, which delays failover if it crashes",
-		Remedy:  "Restart vipd on {node}, or wait until the hold expires.",
+		Remedy:  "Wait until the hold expires. A restart does not end it, because the voters have promised to wait.",
 	},
 	{
 		Code: Drill, Severity: Info,
@@ -516,7 +516,7 @@ var table = []Definition{
 	{
 		Code: FenceDisabled, Severity: Warning,
 		Message: "{node} runs with `fence: none`, so split brain is possible if its daemon hangs",
-		Remedy:  "Remove `fence: none` from the node file if the kernel has nftables.",
+		Remedy:  "Remove `fence: none` from the node file, and restart vipd. The kernel must have nftables.",
 	},
 	{
 		Code: FenceRemoved, Severity: Warning,
@@ -546,7 +546,7 @@ var table = []Definition{
 	{
 		Code: DiskSlow, Severity: Warning,
 		Message: "The disk of {node} is slow",
-		Remedy: "Failover does not wait for the disk, but commands do. Put the data directory on a local disk " +
-			"that is not busy.",
+		Remedy: "Failover does not wait for the disk, but commands do. While vipd is stopped, copy the data directory to a " +
+			"local disk that is not busy, and mount the copy at the same path.",
 	},
 }

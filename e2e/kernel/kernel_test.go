@@ -67,3 +67,14 @@ func TestLongVirtualMACInVRF(t *testing.T) {
 		Programs: []string{"ip"},
 	})
 }
+
+// Some findings of `vipctl doctor` need a kernel with flowtables, loadable modules and cgroups of its own.
+func TestLongDoctorRemedies(t *testing.T) {
+	vm.Run(t, vm.Options{
+		Package:   "vipd/cmd/vipctl/doctor",
+		Pattern:   "^TestKernel",
+		Modules:   []string{"veth", "loop", "bonding", "nf_tables", "nft_ct", "nft_nat", "nft_chain_nat", "nft_flow_offload", "nf_flow_table_inet"},
+		Programs:  []string{"sh", "cat", "cp", "grep", "mkdir", "mount", "mkfs.ext4", "ip", "nft", "ping", "modprobe", "depmod", "rmmod"},
+		MemoryMiB: 1024,
+	})
+}

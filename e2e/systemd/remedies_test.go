@@ -3,6 +3,7 @@ package systemd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -82,8 +83,9 @@ var mistakes = []mistake{
 		finding: "of table firewalld drops", follow: printed(upToClause), undo: "systemctl stop firewalld",
 	},
 	{
-		name:    "small MTU",
-		cause:   "nft 'table ip path { chain c { type filter hook input priority 0; ip length > 1380 drop; }; }'",
+		name: "small MTUs",
+		cause: "nft 'table ip path { chain c { type filter hook input priority 0; " +
+			"ip length > 1380 drop; ip saddr 192.168.1.12 ip length > 1300 drop; }; }'",
 		finding: "the MTU of eth0, do not reach", follow: printed(`ip link set .*`), undo: "nft delete table ip path; ip link set eth0 mtu 1500",
 	},
 	{
@@ -139,6 +141,26 @@ var mistakes = []mistake{
 		follow:  func(f doctor.Finding) string { return printed("du .*")(f) + " | grep /mnt/junk && rm -r /mnt/junk" }, undo: "rm " + nodeFile,
 	},
 	{
+		name: "pause", cause: "vipctl pause",
+		finding: "Automatic failover is paused", follow: printed("vipctl resume"),
+	},
+	{
+		name: "drain", cause: "vipctl drain --force host2",
+		finding: "host2 is drained", follow: printed("vipctl undrain [^`]*"),
+	},
+	{
+		name: "restart-hold", cause: "vipctl restart-hold 5s",
+		finding: "has a restart-hold", follow: described("Wait until the hold expires", "true"),
+	},
+	{
+		name: "no fence", cause: "echo 'fence: none' >" + nodeFile + "; systemctl restart vipd",
+		finding: "runs with `fence: none`", follow: described("Remove `fence: none` from the node file, and restart vipd", "rm "+nodeFile+"; systemctl restart vipd"),
+	},
+	{
+		name: "foreign address", cause: "ip address add 192.168.1.100/32 dev uplink",
+		finding: "Another program added a virtual IP", follow: described("from the interface", "ip address delete 192.168.1.100/32 dev uplink"),
+	},
+	{
 		name:    "port",
 		cause:   "systemctl stop vipd; systemd-run -u squatter systemd-socket-activate -l 0.0.0.0:7957 true; until ss -tln | grep :7957; do :; done",
 		finding: "another program uses TCP port 7957",
@@ -175,6 +197,11 @@ func TestLongDoctorRemedies(t *testing.T) {
 			h.run(interactiveShell + m.undo)
 		})
 	}
+	// A test of package doctor shows the rest of this remedy, because only a virtual machine can have a slow disk.
+	s.part("copied data directory", func() {
+		h.run("systemctl stop vipd; mount -t tmpfs none /mnt; cp -a /var/lib/vipd /mnt; mount --bind /mnt/vipd /var/lib/vipd")
+		h.run("systemctl start vipd && vipctl status --wait && vipctl pause && vipctl resume")
+	})
 }
 
 // vipd has not been told to take the members of a new bond from systemd-networkd, which then has nothing left to manage.
@@ -197,10 +224,13 @@ func TestHostFollowsBondRemedies(t *testing.T) {
 func (h *host) makeAndMend(m mistake) {
 	h.Helper()
 	h.run(interactiveShell + m.cause)
-	found := h.findings(m.finding)
-	if len(found) == 0 {
-		h.Fatalf("doctor has missed it:\n%s", h.run("vipctl doctor || true"))
-	}
+	var found []doctor.Finding
+	h.Await("doctor finds it", func(context.Context) error { // The daemon needs a moment for some conditions.
+		if found = h.findings(m.finding); len(found) == 0 {
+			return errors.New(h.run("vipctl doctor || true"))
+		}
+		return nil
+	})
 	isAboutVRRP := func(f doctor.Finding) bool { return strings.Contains(f.Text, "VRRP") }
 	if found[0].About == "firewall" && !slices.ContainsFunc(found, isAboutVRRP) {
 		h.Errorf("doctor has missed that the firewall drops adverts: %+v", found)

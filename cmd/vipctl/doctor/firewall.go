@@ -62,71 +62,8 @@ func droppedPackets(conn *nftables.Conn, packets []packet) (found []Finding) {
 	return found
 }
 
-// allowCommand returns a command that makes the chain accept the packet for one peer. The operator fills in the
-// peer's address.
-func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
-	const perPeer = "; run it with each peer's address for PEER"
-	protocol := map[byte]string{unix.IPPROTO_UDP: "udp", unix.IPPROTO_TCP: "tcp"}[p.protocol]
-	peer, ufwPeer := "s", "from PEER to any"
-	if p.isOutgoing {
-		peer, ufwPeer = "d", "out to PEER"
-	}
-	var match, iptablesMatch string
-	richMatch := fmt.Sprintf("port port=%d protocol=%s", p.port, protocol)
-	switch {
-	case p.isReply:
-		match, iptablesMatch = fmt.Sprintf("tcp sport %d", p.sourcePort), fmt.Sprintf("-p tcp --sport %d", p.sourcePort)
-	case p.port != 0:
-		match, iptablesMatch = fmt.Sprintf("%s dport %d", protocol, p.port), fmt.Sprintf("-p %s --dport %d", protocol, p.port)
-	default:
-		match, iptablesMatch, richMatch = "meta l4proto vrrp", "-p vrrp", "protocol value=vrrp"
-	}
-	richSource := "family=ipv4 source address=PEER"
-	if p.ipv6 {
-		richSource = "family=ipv6 source address=PEER"
-	}
-	_, usesUFW := table.rules[map[bool]string{false: "ufw-user-input", true: "ufw6-user-input"}[p.ipv6]] // The chain may be empty.
-	switch {
-	case c.Table.Name == "firewalld" && !p.isOutgoing: // It recreates the table from its own configuration.
-		return fmt.Sprintf("firewall-cmd --permanent --add-rich-rule='rule %s %s accept' && firewall-cmd --reload%s, "+
-			"and with --zone if the interface is not in the default zone", richSource, richMatch, perPeer)
-	case usesUFW && p.port != 0 && !p.isReply:
-		return fmt.Sprintf("ufw allow %s port %d%s", ufwPeer, p.port, perPeer)
-	case belongsToIptables(c):
-		return fmt.Sprintf("%s -%s PEER %s -j ACCEPT%s, and add the rules to the firewall's configuration",
-			insertCommand(c), peer, iptablesMatch, perPeer)
-	}
-	return fmt.Sprintf("%s %s %saddr PEER %s accept%s, and add the rules to the firewall's configuration, such as /etc/nftables.conf",
-		insertCommand(c), ipKeyword(p.ipv6), peer, match, perPeer)
-}
-
 func nameOf(c *nftables.Chain) string {
 	return fmt.Sprintf("chain %s of table %s", c.Name, c.Table.Name)
-}
-
-// belongsToIptables reports whether a base chain is one of iptables-nft, which refuses a table with rules that nft has written.
-func belongsToIptables(c *nftables.Chain) bool {
-	return c.Table.Family != nftables.TableFamilyINet && (c.Name == "INPUT" || c.Name == "OUTPUT")
-}
-
-// insertCommand returns the beginning of a command that puts a rule first in a chain.
-func insertCommand(c *nftables.Chain) string {
-	if belongsToIptables(c) {
-		return fmt.Sprintf("%stables -t %s -I %s", ipKeyword(c.Table.Family == nftables.TableFamilyIPv6), c.Table.Name, c.Name)
-	}
-	families := map[nftables.TableFamily]string{
-		nftables.TableFamilyIPv4: "ip",
-		nftables.TableFamilyIPv6: "ip6",
-		nftables.TableFamilyINet: "inet",
-	}
-	return fmt.Sprintf("nft insert rule %s %s %s", families[c.Table.Family], c.Table.Name, c.Name)
-}
-
-func ipKeyword(ipv6 bool) string {
-	if ipv6 {
-		return "ip6"
-	}
-	return "ip"
 }
 
 // packets returns the packets that this node exchanges with the others, and those that it gets from routers.

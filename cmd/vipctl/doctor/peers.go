@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"sort"
 	"syscall"
 	"time"
 
@@ -19,11 +18,7 @@ import (
 	"vipd/cluster/platform"
 )
 
-const (
-	dialTimeout = 2 * time.Second
-	echoTimeout = 500 * time.Millisecond
-	smallEcho   = 64 // bytes, which every path supports
-)
+const dialTimeout = 2 * time.Second
 
 // peer is another node, with its cluster and gossip addresses.
 type peer struct {
@@ -68,16 +63,14 @@ func (h Host) checkPeers(ctx context.Context) []Finding {
 	for _, n := range h.others() {
 		ends = append(ends, h.linksTo(n)...)
 	}
-	return checkAll(ends, func(n peer) []Finding {
+	unreachable := checkAll(ends, func(n peer) []Finding {
 		found := append(h.dial(ctx, n, n.addr), h.dial(ctx, n, n.gossip)...)
 		if len(found) == 0 && n.isSilent {
 			found = append(found, missingDatagrams(n))
 		}
-		if link := linkOf(n.from); link != nil && n.addr.Addr().Is4() {
-			found = append(found, checkMTU(ctx, n, link)...)
-		}
 		return found
 	})
+	return append(unreachable, checkMTUs(ctx, ends)...)
 }
 
 // linksTo returns a peer once for each IP link to it, with the addresses of that link.
@@ -136,27 +129,6 @@ func (h Host) dial(ctx context.Context, n peer, addr netip.AddrPort) []Finding {
 		f.Remedy = "ip route get " + addr.Addr().String()
 	}
 	return []Finding{f}
-}
-
-// checkMTU sends a peer an unfragmented echo request of the largest size that this host can send. If only a small
-// request gets a reply, a device between the hosts drops full-size packets, and Raft snapshots would not arrive.
-func checkMTU(ctx context.Context, n peer, link *net.Interface) []Finding {
-	isLost := func(size int) bool { return platform.PingUnfragmented(ctx, n.addr.Addr(), size, echoTimeout) != nil }
-	if isLost(smallEcho) {
-		return nil // This process lacks root, or the peer is down or ignores pings.
-	}
-	if !isLost(link.MTU) || ctx.Err() != nil {
-		return nil
-	}
-	largest := smallEcho + sort.Search(link.MTU-smallEcho, func(more int) bool { return isLost(smallEcho + more + 1) })
-	return []Finding{{
-		Severity: Problem,
-		About:    "peer",
-		Text: fmt.Sprintf("packets of %d bytes, the MTU of %s, do not reach %s, but small ones do",
-			link.MTU, link.Name, n.name),
-		Remedy: "use the same MTU on both hosts and on all devices between them, or reduce this host's: " +
-			fmt.Sprintf("ip link set %s mtu %d", link.Name, largest),
-	}}
 }
 
 // linkOf returns the interface that has ip, or nil if there is none.

@@ -84,8 +84,8 @@ func (h Host) checkDisk(context.Context) (found []Finding) {
 	case err != nil:
 		add(Problem, fmt.Sprintf("cannot write to %s: %v", dir, err), "check the disk; dmesg may show the reason")
 	case took > slowSync:
-		add(Warning, fmt.Sprintf("fsync in %s takes %v, which delays every commit", dir, took),
-			"put data_dir on a faster disk")
+		add(Warning, fmt.Sprintf("fsync takes %v in the data directory, which delays every commit", took),
+			"while vipd is stopped, copy it to a faster disk with `cp -a`, and mount the copy at "+dir+", also in /etc/fstab")
 	}
 	return found
 }

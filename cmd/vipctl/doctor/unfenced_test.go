@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"vipd/cluster/api"
@@ -39,9 +38,9 @@ func TestUnfencedPaths(t *testing.T) {
 		{rule("nat", "ip daddr 192.0.2.10 tcp dport 80 dnat to 192.0.2.10:8080"), ""},
 		{rule("nat", "ip daddr 192.0.2.10 dnat to 192.0.2.11"), "translates the virtual IP 192.0.2.10 to"},
 		{rule("filter", "ip saddr 172.16.0.2 ip saddr set 192.0.2.10"), "writes 192.0.2.10 into packets"},
+		{strings.Replace(rule("nat", "ip saddr 172.16.0.2 snat to 192.0.2.10"), "prerouting priority -100", "postrouting priority 100", 1), ""},
 		{rule("filter", "meta priority set 0x10010"), "classifies packets"},
 		{strings.Replace(rule("filter", "meta priority set 0x10010"), "-100", "mangle", 1), ""},
-		{rule("filter", "ct status & (snat | dnat) == 0 counter"), ""}, // The remedy for flowtables has this test.
 		{"nft flush ruleset; ip -6 neighbour add proxy 2001:db8::10 dev lo", "proxies neighbour discovery for 2001:db8::10"},
 		{"ip -6 neighbour delete proxy 2001:db8::10 dev lo; " + addProxy, ""},
 		{"ip rule add pref 20 lookup local; ip rule delete pref 0", "routing rule 10 can send the packets of 192.0.2.10"},
@@ -63,16 +62,5 @@ func TestUnfencedPaths(t *testing.T) {
 		if !strings.Contains(got, tt.want) || (got != "" && tt.want == "") {
 			t.Errorf("after %s: found %q, want %q", tt.command, got, tt.want)
 		}
-	}
-}
-
-// Many kernels lack flowtables, so these rules are not loaded.
-func TestFlowtableRules(t *testing.T) {
-	offload := &expr.FlowOffload{Name: "fast"}
-	if !summarize([]expr.Any{offload}, nil).offloads {
-		t.Error("a rule that offloads every connection is not reported")
-	}
-	if summarize([]expr.Any{&expr.Ct{Key: expr.CtKeySTATUS}, offload}, nil).offloads {
-		t.Error("a rule that follows the remedy is reported")
 	}
 }

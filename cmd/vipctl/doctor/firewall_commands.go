@@ -1,0 +1,104 @@
+package doctor
+
+import (
+	"fmt"
+
+	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
+)
+
+// perPeer follows each command. The operator fills in the peer's address.
+const perPeer = "; run it with each peer's address for PEER"
+
+// allowCommand returns a command that makes the chain accept the packet for one peer.
+func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
+	_, usesUFW := table.rules[map[bool]string{false: "ufw-user-input", true: "ufw6-user-input"}[p.ipv6]] // The chain may be empty.
+	switch {
+	case c.Table.Name == "firewalld" && !p.isOutgoing: // It recreates the table from its own configuration.
+		return p.firewalldCommand() + perPeer + ", and with --zone if the interface is not in the default zone"
+	case usesUFW && p.port != 0 && !p.isReply:
+		return p.ufwCommand() + perPeer
+	case belongsToIptables(c):
+		return p.iptablesCommand(c) + perPeer + ", and add the rules to the firewall's configuration"
+	}
+	return p.nftCommand(c) + perPeer + ", and add the rules to the firewall's configuration, such as /etc/nftables.conf"
+}
+
+func (p packet) firewalldCommand() string {
+	family, match := "ipv4", "protocol value=vrrp"
+	if p.ipv6 {
+		family = "ipv6"
+	}
+	if p.port != 0 {
+		match = fmt.Sprintf("port port=%d protocol=%s", p.port, p.transport())
+	}
+	return fmt.Sprintf("firewall-cmd --permanent --add-rich-rule='rule family=%s source address=PEER %s accept' && firewall-cmd --reload",
+		family, match)
+}
+
+func (p packet) ufwCommand() string {
+	if p.isOutgoing {
+		return fmt.Sprintf("ufw allow out to PEER port %d", p.port)
+	}
+	return fmt.Sprintf("ufw allow from PEER to any port %d", p.port)
+}
+
+func (p packet) iptablesCommand(c *nftables.Chain) string {
+	match := "vrrp"
+	if p.port != 0 {
+		match = p.transport() + " --" + p.serverPort()
+	}
+	return fmt.Sprintf("%s -%s PEER -p %s -j ACCEPT", insertCommand(c), p.peerSide(), match)
+}
+
+func (p packet) nftCommand(c *nftables.Chain) string {
+	match := "meta l4proto vrrp"
+	if p.port != 0 {
+		match = p.transport() + " " + p.serverPort()
+	}
+	return fmt.Sprintf("%s %s %saddr PEER %s accept", insertCommand(c), ipKeyword(p.ipv6), p.peerSide(), match)
+}
+
+func (p packet) transport() string {
+	return map[byte]string{unix.IPPROTO_UDP: "udp", unix.IPPROTO_TCP: "tcp"}[p.protocol]
+}
+
+func (p packet) serverPort() string {
+	if p.isReply {
+		return fmt.Sprintf("sport %d", p.sourcePort)
+	}
+	return fmt.Sprintf("dport %d", p.port)
+}
+
+// peerSide returns the letter for the address that is the peer's: the source or the destination.
+func (p packet) peerSide() string {
+	if p.isOutgoing {
+		return "d"
+	}
+	return "s"
+}
+
+// belongsToIptables reports whether a base chain is one of iptables-nft, which refuses a table with rules that nft has written.
+func belongsToIptables(c *nftables.Chain) bool {
+	return c.Table.Family != nftables.TableFamilyINet && (c.Name == "INPUT" || c.Name == "OUTPUT")
+}
+
+// insertCommand returns the beginning of a command that puts a rule first in a chain.
+func insertCommand(c *nftables.Chain) string {
+	if belongsToIptables(c) {
+		return fmt.Sprintf("%stables -t %s -I %s", ipKeyword(c.Table.Family == nftables.TableFamilyIPv6), c.Table.Name, c.Name)
+	}
+	families := map[nftables.TableFamily]string{
+		nftables.TableFamilyIPv4: "ip",
+		nftables.TableFamilyIPv6: "ip6",
+		nftables.TableFamilyINet: "inet",
+	}
+	return fmt.Sprintf("nft insert rule %s %s %s", families[c.Table.Family], c.Table.Name, c.Name)
+}
+
+func ipKeyword(ipv6 bool) string {
+	if ipv6 {
+		return "ip6"
+	}
+	return "ip"
+}
