@@ -130,12 +130,13 @@ E2E := VIPD_BIN=$(CURDIR)/bin $(TEST) -count=1
 # finishes adding in a worker. In the last, vipd's helper process must remove an address before the successor adds it.
 RUN_ALONE := ^Test(Planned|Checks|Together|FlushedFirewall)$$
 
-# The packages that take longest start first.
+SLOWEST_FIRST := . systemd vrrp kernel clouds web routed bonds chaos demo lab ...
+
 test-e2e: package ## test whole clusters in network namespaces and virtual machines
 	@.ci/setup test
 	@.ci/build-former $(notdir $(wildcard e2e/testdata/upgrade/*)) >/dev/null
 	$(E2E) -run '$(RUN_ALONE)' -parallel 1 ./e2e
-	$(E2E) -skip '^TestLong|$(RUN_ALONE)' -p 3 -parallel 3 ./e2e ./e2e/systemd ./e2e/vrrp ./e2e/kernel ./e2e/...
+	$(E2E) -skip '^TestLong|$(RUN_ALONE)' -p 3 -parallel 3 $(SLOWEST_FIRST:%=./e2e/%)
 
 test-release: ## test installation, upgrade, downgrade and removal on systemd hosts (needs root; part of test-long)
 	@.ci/setup long

@@ -18,11 +18,11 @@ func Until(t testing.TB, what string, holds func() bool) {
 // Within is Until for a condition that has to become true within a given time.
 func Within(t testing.TB, limit time.Duration, what string, holds func() bool) {
 	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(limit); !holds(); <-tick.C {
-		if time.Now().After(deadline) {
+	for began := time.Now(); !holds(); {
+		waited := time.Since(began)
+		if waited > limit {
 			t.Fatalf("not within %v: %s", limit, what)
 		}
+		time.Sleep(max(waited/50, time.Millisecond)) // An emulated machine spends most of a long wait on the condition.
 	}
 }

@@ -52,7 +52,7 @@ func (m machine) run(ctx context.Context, line func(string)) error {
 // qemuCommand returns the command that runs the machine.
 func (m machine) qemuCommand(ctx context.Context) *exec.Cmd {
 	args := []string{
-		"-accel", "tcg", "-cpu", "max", "-m", strconv.Itoa(m.options.MemoryMiB),
+		"-accel", "tcg", "-cpu", "qemu64,+rdrand", "-m", strconv.Itoa(m.options.MemoryMiB),
 		"-display", "none", "-monitor", "none", "-nodefaults", "-no-reboot",
 		"-qmp", "unix:" + m.controlFile() + ",server=on,wait=off",
 		// The first serial port carries the kernel's messages, and the second the test output.
