@@ -15,7 +15,7 @@ func (c *ctl) reloadCommand() *cobra.Command {
 		Use:   "reload",
 		Short: "Make this host's vipd read its node file again",
 		Long: `reload makes the daemon read its node file again, like systemctl reload vipd and SIGHUP, and prints
-the changes. Changes to bonds, labels, log.level, script_dirs and script_user take effect at once.
+the changes. Changes to bonds, labels, log.level, script_dirs, script_user and services take effect at once.
 Other keys require a restart of the daemon. To restart without a failover, run:
 
   vipctl restart-hold 20s && systemctl restart vipd

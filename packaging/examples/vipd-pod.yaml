@@ -1,5 +1,10 @@
-# A static pod for hosts on which you cannot install packages. Save it as /etc/kubernetes/manifests/vipd.yaml on each
-# control plane node. The pod reads the host's /etc/vipd/vipd.yaml.
+# A static pod for hosts on which you cannot install packages. It depends on kubelet and the container runtime, which can fail too.
+# Use it only in a cluster whose servers all run kubelet already. In a new cluster, kubelet starts on the other servers only after
+# they have joined through the VIP, so vipd would never reach quorum.
+#
+# On each control plane node, load the container image, give /etc/vipd/vipd.yaml a `cluster` section, and save this file as
+# /etc/kubernetes/manifests/vipd.yaml. Run vipctl with `crictl exec`. Scripts and the HTTP listener do not work in the pod, which
+# has no shell and cannot switch users.
 apiVersion: v1
 kind: Pod
 metadata: {name: vipd, namespace: kube-system}

@@ -3,7 +3,7 @@ argument_specs:
     short_description: Install vipd, form a cluster and apply its specification
     options:
       vipd_group:
-        description: The inventory group that lists all nodes of the cluster, including witnesses.
+        description: The inventory group that lists all nodes of the cluster, including witnesses. Use one group and one play for each cluster.
         type: str
         default: vipd
       vipd_package:
@@ -11,11 +11,11 @@ argument_specs:
         type: str
         default: ""
       vipd_witness:
-        description: Whether the node only votes. Set it in the inventory, because other nodes read it too.
+        description: Whether the node only votes. Set it in the inventory, before the node joins, because other nodes read it too.
         type: bool
         default: false
       vipd_node_file:
-        description: The contents of /etc/vipd/vipd.yaml; see vipd.yaml(5).
+        description: The contents of /etc/vipd/vipd.yaml; see vipd.yaml(5). The role replaces the file even if this is empty.
         type: dict
         default: {}
       vipd_profile:
@@ -32,6 +32,6 @@ argument_specs:
         type: bool
         default: false
       vipd_force:
-        description: Restart a daemon even if a group would be down without it, for example because the quorum needs it.
+        description: Restart a daemon even if a group would be down without it, as when the quorum needs it, or while something is down.
         type: bool
         default: false
