@@ -459,3 +459,35 @@ func TestAddressIsAnnouncedAfterNetlinkError(t *testing.T) {
 		w.Within(state.LAN.Renew, "the new holder announces g1", func() bool { return target.announced.Load() > before })
 	})
 }
+
+// A voter names only some of many challenged addresses at a time. If the holder gave up just those, a move that is called off would
+// leave a group on two hosts.
+func TestGroupsOfALargeMoveStayWhole(t *testing.T) {
+	var groups []string
+	var pairs [][2]netip.Addr
+	for i := range 50 {
+		v4, v6 := addressOf(i), netip.MustParseAddr(fmt.Sprintf("2001:db8::1:%d", i))
+		pairs = append(pairs, [2]netip.Addr{v4, v6})
+		groups = append(groups, groupOn(i+1, serviceNetwork, fmt.Sprintf(`%s/24, "%s/64"`, v4, v6), []string{"checks: [http]", "priorities: {a: 150}"}))
+	}
+	Play(t, withWitness(serviceNetwork, groups...), func(w *World) {
+		w.expect(failedCheck)
+		a, b := w.Host("a"), w.Host("b")
+		isSplit := func(pair [2]netip.Addr) bool {
+			return (a.serves(pair[0]) && b.serves(pair[1])) || (b.serves(pair[0]) && a.serves(pair[1]))
+		}
+		a.SetService(false)
+		for began, hasMoved := time.Now(), false; !hasMoved; w.Sleep(200 * time.Microsecond) {
+			w.mu.Lock()
+			hasMoved = !slices.ContainsFunc(pairs, func(pair [2]netip.Addr) bool { return !b.serves(pair[0]) || !b.serves(pair[1]) })
+			split := slices.IndexFunc(pairs, isSplit)
+			w.mu.Unlock()
+			if split >= 0 {
+				w.Fail("both hosts serve a part of %v", pairs[split])
+			}
+			if time.Since(began) > checkFailoverTime {
+				w.Fail("the groups have not moved")
+			}
+		}
+	})
+}
