@@ -13,7 +13,6 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/spec"
 	"vipd/cmd/vipd/nodefile"
-	"vipd/vip"
 )
 
 // Severity ranks findings by urgency.
@@ -71,11 +70,8 @@ type virtualIP struct {
 
 // Examine returns all findings, the most severe first.
 func Examine(ctx context.Context, h Host) []Finding {
-	if len(h.File.Listen) == 0 { // The daemon falls back to the same address.
-		h.listensByDefault = true
-		if ip, _ := vip.DefaultAddress(func(netip.Addr) bool { return false }); ip.IsValid() {
-			h.File.Listen = []netip.Addr{ip}
-		}
+	if len(h.File.Listen) == 0 {
+		h.findListenAddress()
 	}
 	checks := []func(context.Context) []Finding{
 		h.checkNode,

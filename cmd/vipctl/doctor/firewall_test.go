@@ -12,6 +12,8 @@ import (
 	"github.com/google/nftables/xt"
 	"golang.org/x/sys/unix"
 
+	"vipd/cluster/api"
+	"vipd/cmd/vipd/nodefile"
 	"vipd/e2e/need"
 )
 
@@ -161,4 +163,17 @@ func dropsNow(t *testing.T, p packet) bool {
 		t.Fatal(err)
 	}
 	return len(droppedPackets(conn, []packet{p})) > 0
+}
+
+// The daemon may have been started with a node file that doctor does not know.
+func TestFirewallWithoutANodeFile(t *testing.T) {
+	need.Tools(t, "nft", "ip")
+	runtime.LockOSThread() // Never unlocked, because the thread changes its namespace.
+	need.OK(t, unix.Unshare(unix.CLONE_NEWNET))
+	shell(t, `ip link add eth0 up type veth; ip address add 10.0.0.1/24 dev eth0
+		nft 'table inet f { chain input { type filter hook input priority 0; udp dport 7900 drop; }; }'`)
+	self := api.NodeStatus{Name: "n1", Address: "10.0.0.1:7901", Gossip: "10.0.0.1:7900"}
+	h := Host{File: nodefile.Defaults(), Status: &api.Status{Node: "n1", Nodes: []api.NodeStatus{self}}}
+	h.findListenAddress()
+	remedyOf(t, h.checkFirewall, "UDP port 7900", "udp dport 7900 accept")
 }

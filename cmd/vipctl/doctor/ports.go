@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"syscall"
@@ -14,6 +15,32 @@ import (
 	"vipd/cluster/platform"
 	"vipd/vip"
 )
+
+// findListenAddress completes a node file without `listen`. A daemon knows best, because it may have read another file.
+func (h *Host) findListenAddress() {
+	byDefault, _ := vip.DefaultAddress(func(netip.Addr) bool { return false })
+	ip := byDefault
+	if cluster, gossip, ok := h.ownAddresses(); ok && h.File.Advertise == "" {
+		ip, h.File.ClusterPort, h.File.GossipPort = cluster.Addr(), int(cluster.Port()), int(gossip.Port())
+	}
+	if ip.IsValid() {
+		h.File.Listen, h.listensByDefault = []netip.Addr{ip}, ip == byDefault
+	}
+}
+
+// ownAddresses returns where the other nodes reach this one. ok is false unless that is an address of this host.
+func (h Host) ownAddresses() (cluster, gossip netip.AddrPort, ok bool) {
+	if h.Status == nil {
+		return cluster, gossip, false
+	}
+	for _, n := range h.Status.Nodes {
+		if n.Name == h.Status.Node {
+			cluster, _ = netip.ParseAddrPort(n.Address)
+			gossip, _ = netip.ParseAddrPort(n.Gossip)
+		}
+	}
+	return cluster, gossip, cluster.IsValid() && gossip.IsValid() && linkOf(cluster.Addr()) != nil
+}
 
 // checkPorts reports the ports that the daemon would be unable to bind when it becomes a member or starts.
 func (h Host) checkPorts(context.Context) (found []Finding) {
