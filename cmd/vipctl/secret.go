@@ -63,13 +63,13 @@ first node uses the new secret.`,
 
 func abortedText(r api.SecretResult) string {
 	if r.Aborted {
-		return fmt.Sprintf("the rotation was aborted; the cluster secret is still %s\n", r.Fingerprint)
+		return fmt.Sprintf("the rotation was aborted; the cluster secret still has the fingerprint %s\n", r.Fingerprint)
 	}
-	return fmt.Sprintf("there is no rotation in progress; the cluster secret is %s\n", r.Fingerprint)
+	return fmt.Sprintf("there is no rotation in progress; the cluster secret has the fingerprint %s\n", r.Fingerprint)
 }
 
 func rotatedText(r api.SecretResult) string {
-	text := fmt.Sprintf("the cluster has a new secret, %s\n", r.Fingerprint)
+	text := fmt.Sprintf("the cluster has a new secret, with the fingerprint %s\n", r.Fingerprint)
 	text += "Older join tokens are no longer valid, nor is a secret_file that node files name.\n"
 	if len(r.Without) > 0 {
 		text += fmt.Sprintf("These nodes missed the rotation: %s. When one returns, let it join again: "+
