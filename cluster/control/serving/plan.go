@@ -239,8 +239,7 @@ func (p *planner) claimGroups(o observation, result *plan) {
 		for _, address := range g.Addresses {
 			want := lease.Want{
 				Address: address.Prefix.Addr(), Generation: o.view.Assignments[name].Generation, Rank: rank,
-				// The lease would give up each challenged address by itself, and so split the group if the move is called off.
-				Yield: yields, Retain: len(g.Addresses) > 1 && rank != lease.None,
+				Yield: yields, Group: name,
 			}
 			if o.onDeadLink(address) && o.scripts[name] == NoHandover && g.Release == nil && g.Service == "" {
 				// No client can reach the address here. Generation 0 lets another link's claim to the same
@@ -274,12 +273,11 @@ func (p *planner) recordYields(o observation) {
 	}
 }
 
-// hasBegunToYield reports whether a successor is taking a group that the node has to yield.
+// hasBegunToYield reports whether a successor has just taken a group that the node had to yield.
 func (p *planner) hasBegunToYield(o observation) bool {
 	for name := range o.served {
 		_, hasYielded := p.yielded[name]
-		g := o.groups[name]
-		if g != nil && (hasYielded || o.mustLeave(g)) && (o.countGranted(g) == 0 || slices.ContainsFunc(g.Addresses, o.isChallenged)) {
+		if g := o.groups[name]; g != nil && (hasYielded || o.mustLeave(g)) && o.countGranted(g) == 0 {
 			return true
 		}
 	}

@@ -40,8 +40,14 @@ func (c *Client) yield(p *peer, challenger Claim) {
 }
 
 func (c *Client) yieldIfPreempted(a *address) {
-	if a.held && !a.want.Retain && c.isPreempted(a) {
-		a.removing = true
+	if !a.held || a.want.Retain || !c.isPreempted(a) {
+		return
+	}
+	a.removing = true
+	for _, other := range c.addressesInPlay() {
+		if a.want.Group != "" && other.want.Group == a.want.Group && other.held && !other.want.Retain {
+			other.removing = true
+		}
 	}
 }
 

@@ -29,6 +29,7 @@ func (c *Client) setWant(w Want) {
 		a = &address{Claim: Claim{Address: w.Address, Rank: None}, want: Want{Rank: None}}
 		c.addresses[w.Address] = a
 	}
+	a.want.Group = w.Group
 	if w.Retain != a.want.Retain {
 		a.want.Retain = w.Retain
 		c.yieldIfPreempted(a)

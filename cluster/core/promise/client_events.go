@@ -20,6 +20,9 @@ type Want struct {
 	// Yield puts the client behind every claimant that does not yield, whatever their generations and ranks. The client
 	// gives a held address to any claimant that precedes it, and keeps the address as long as there is none.
 	Yield bool
+	// Group, if set, makes the client yield the addresses with this name together. A voter names only some of many challengers, and
+	// a move that is called off would otherwise leave a group on two hosts.
+	Group string
 }
 
 // Removed confirms that the host no longer serves a revoked address. The client then releases it to the voters.
