@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// keepalived runs one VRRP instance, or several if it has many addresses. The tracked file exists only for planned moves.
+// keepalived runs one VRRP instance, or one for every sixteen addresses. The tracked file exists only for planned moves.
 type keepalived struct {
 	// advert is the advertisement interval. 0 selects the defaults: VRRP version 2 and one second.
 	advert time.Duration
-	// addresses, if set, is the total number of addresses, and perInstance the number in each instance.
-	addresses, perInstance int
+	// addresses, if set, is the total number of addresses.
+	addresses int
 	// missedAdverts is after how many intervals a backup takes over. 0 selects the default of three.
 	missedAdverts int
 	// usesSecondLink sends the adverts on the second network.
@@ -87,7 +87,7 @@ func (k keepalived) files(host int) map[string]string {
 	if k.missedAdverts > 0 {
 		tracked += fmt.Sprintf("  down_timer_adverts %d\n", k.missedAdverts)
 	}
-	for i, addresses := range slices.Collect(slices.Chunk(manyAddresses(k.addresses), max(k.perInstance, 1))) {
+	for i, addresses := range slices.Collect(slices.Chunk(manyAddresses(k.addresses), 16)) {
 		config += fmt.Sprintf(keepalivedInstance,
 			i+1, link, vrrpPriority(host), advert.Seconds(), strings.Join(addresses, suffix+"\n    ")+suffix, tracked)
 	}

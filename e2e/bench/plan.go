@@ -23,7 +23,6 @@ type plan struct {
 	pacemaker   setting
 	twoNetworks []setting
 	announced   []setting
-	manyGroups  []setting
 	mass        []setting
 	witness     setting
 	large       setting
@@ -60,14 +59,11 @@ func newPlan(bin string) plan {
 		announced: []setting{
 			ofVipd("vipd:tracking", "vipd", vipd{tracks: true}).withTracked(),
 			tuned("keepalived:tracking", "keepalived, tuned", keepalived{tracks: true}).withTracked(),
-		},
-		manyGroups: []setting{
 			ofVipd("vipd:tracking-100", "vipd, 100 groups", vipd{tracks: true, addresses: 400}).withTracked(),
-			tuned("keepalived:tracking-100", "keepalived, 100 instances", keepalived{tracks: true, addresses: 400, perInstance: 4}).withTracked(),
 		},
 		mass: []setting{
 			ofVipd("vipd:4000", "vipd", vipd{addresses: massAddresses}),
-			tuned("keepalived:4000", "keepalived, tuned", keepalived{addresses: massAddresses, perInstance: 16}),
+			tuned("keepalived:4000", "keepalived, tuned", keepalived{addresses: massAddresses}),
 		},
 		witness: ofVipd("vipd:witness", "vipd, a witness", vipd{witness: true}),
 		large:   ofVipd("vipd:30-hosts", "vipd, 30 hosts and 100 groups", vipd{extraGroups: 99}).withHosts(30),
@@ -76,7 +72,7 @@ func newPlan(bin string) plan {
 
 // settings returns all settings that have a configuration of their own.
 func (p plan) settings() []setting {
-	return slices.Concat(p.rivals, p.others, []setting{p.pacemaker, p.witness}, p.twoNetworks, p.announced)
+	return slices.Concat(p.rivals, p.others, []setting{p.pacemaker, p.witness}, p.twoNetworks, p.announced[:2])
 }
 
 // batches returns all measurements except those of packets, in the order of the page.
@@ -93,7 +89,7 @@ func (p plan) batches(r *runner) (all []batch) {
 	add(p.others[1:], pause, cuts)
 	add([]setting{p.pacemaker}, idle, r.trialJobs([]fault{cableCut, partitionedHolder}, usualRuns))
 	add(p.twoNetworks, r.trialJobs(linkFaults, usualRuns))
-	add(slices.Concat(p.announced, p.manyGroups), r.trialJobs(announcedFaults, announcedRuns))
+	add(p.announced, r.trialJobs(announcedFaults, announcedRuns))
 	add(p.rivals[:1], r.trialJobs([]fault{crowdedMove}, usualRuns))
 	for round := range usualRuns { // Each needs a new cluster.
 		add(p.mass, []job{r.massFailoverJob(massAddresses, round)})

@@ -50,9 +50,7 @@ func (v view) Failures() table { return byFault(v.plan.rivals, holderFailures, v
 func (v view) TwoNetworks() table { return byFault(v.plan.twoNetworks, linkFaults, v.downtime) }
 
 // Announced returns the table of the faults that announce themselves.
-func (v view) Announced() table {
-	return byFault(slices.Concat(v.plan.announced, v.plan.manyGroups), announcedFaults, v.downtime)
-}
+func (v view) Announced() table { return byFault(v.plan.announced, announcedFaults, v.downtime) }
 
 // Timing returns the failover time of each setting beside the pause that it tolerates.
 func (v view) Timing() table {
