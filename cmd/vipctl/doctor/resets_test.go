@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"net/netip"
-	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
@@ -21,9 +20,7 @@ func TestRulesThatDropResets(t *testing.T) {
 	need.OK(t, unix.Unshare(unix.CLONE_NEWNET))
 	run := func(command string) {
 		t.Helper()
-		if out, err := exec.Command("sh", "-ec", command).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", command, err, out)
-		}
+		shell(t, command)
 	}
 	run("ip link add eth0 type veth")
 	address := state.Address{Prefix: netip.MustParsePrefix("192.0.2.10/24"), Interface: "eth0"}

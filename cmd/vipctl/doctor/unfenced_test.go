@@ -2,12 +2,12 @@ package doctor
 
 import (
 	"net/netip"
-	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"vipd/cluster/api"
@@ -41,6 +41,7 @@ func TestUnfencedPaths(t *testing.T) {
 		{strings.Replace(rule("nat", "ip saddr 172.16.0.2 snat to 192.0.2.10"), "prerouting priority -100", "postrouting priority 100", 1), ""},
 		{rule("filter", "meta priority set 0x10010"), "classifies packets"},
 		{strings.Replace(rule("filter", "meta priority set 0x10010"), "-100", "mangle", 1), ""},
+		{rule("filter", "ct status & (snat | dnat) == 0 counter"), ""}, // The remedy for flowtables has this test.
 		{"nft flush ruleset; ip -6 neighbour add proxy 2001:db8::10 dev lo", "proxies neighbour discovery for 2001:db8::10"},
 		{"ip -6 neighbour delete proxy 2001:db8::10 dev lo; " + addProxy, ""},
 		{"ip rule add pref 20 lookup local; ip rule delete pref 0", "routing rule 10 can send the packets of 192.0.2.10"},
@@ -52,9 +53,7 @@ func TestUnfencedPaths(t *testing.T) {
 		{"nft flush ruleset; iptables-nft -t mangle -A OUTPUT -j CLASSIFY --set-class 7c00:1", "uses the handle 7c00:"},
 		{classify + "'meta priority set 8001:1'", ""},
 	} {
-		if out, err := exec.Command("sh", "-ec", tt.command).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", tt.command, err, out)
-		}
+		shell(t, tt.command)
 		var got string
 		for _, finding := range slices.Concat(h.checkUnfenced(t.Context()), h.checkWitnessAddresses(t.Context()), h.checkClasses(t.Context())) {
 			got += finding.Text
@@ -62,5 +61,16 @@ func TestUnfencedPaths(t *testing.T) {
 		if !strings.Contains(got, tt.want) || (got != "" && tt.want == "") {
 			t.Errorf("after %s: found %q, want %q", tt.command, got, tt.want)
 		}
+	}
+}
+
+// Many kernels lack flowtables, so these rules are not loaded.
+func TestFlowtableRules(t *testing.T) {
+	offload := &expr.FlowOffload{Name: "fast"}
+	if !summarize([]expr.Any{offload}, nil).offloads {
+		t.Error("a rule that offloads every connection is not reported")
+	}
+	if summarize([]expr.Any{&expr.Ct{Key: expr.CtKeySTATUS}, offload}, nil).offloads {
+		t.Error("a rule that follows the remedy is reported")
 	}
 }
