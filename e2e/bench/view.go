@@ -32,7 +32,8 @@ func byFault(settings []setting, faults []fault, value func(setting, fault) stri
 
 func (v view) downtime(s setting, f fault) string { return v.Results.cell(s.id, f.id).summary(f) }
 
-// withConnection adds the fate of an idle TCP connection for the faults that time it.
+// withConnection returns the downtime of a cell. If the fault also measures an idle TCP connection, it adds whether that was reset,
+// hung or survived.
 func (v view) withConnection(s setting, f fault) string {
 	if !f.timesClients {
 		return v.downtime(s, f)

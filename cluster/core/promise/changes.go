@@ -54,11 +54,12 @@ func (j *journal[T]) after(known uint64) Changes[T] {
 	return c
 }
 
-// ahead returns further datagrams to send with next, so that a large move does not take a round trip for each. sent is the latest
-// change that has been sent ahead before.
+// ahead returns the changes that did not fit in the datagram next, split into further datagrams. Sending them all at once saves a
+// large move a round trip per datagram. *sent is the number of the last change that ahead has returned, so that it returns each
+// change only once.
 //
-// They have no Upto, because the receiver cannot tell whether it has missed one. It applies them without an acknowledgement, and
-// gets the same changes again in order.
+// The further datagrams have no Upto, because the receiver cannot tell whether one of them was lost. It applies their changes without
+// acknowledging them, so the sender later repeats them in the ordinary way.
 func (j *journal[T]) ahead(next Changes[T], sent *uint64) (datagrams []Changes[T]) {
 	if len(next.List) < PerDatagram {
 		return nil

@@ -201,7 +201,7 @@ func (a *adversary) wants() []lease.Want {
 		rank := pick(lease.Chosen, lease.Chosen, lease.Chosen, lease.None, lease.Leave, 1, 2)
 		wants = append(wants, lease.Want{
 			Address: ip, Generation: a.number(), Rank: rank, Retain: rand.N(4) == 0, Yield: rand.N(4) == 0,
-			Group: []string{"", "one"}[rand.N(2)],
+			Group: pick("", "one"),
 		})
 	}
 	return wants

@@ -70,7 +70,7 @@ func (p packet) serverPort() string {
 	return fmt.Sprintf("dport %d", p.port)
 }
 
-// peerSide returns the letter for the address that is the peer's: the source or the destination.
+// peerSide returns "s" if the peer is the source of the packet, and "d" if it is the destination, as in `-s` and `daddr`.
 func (p packet) peerSide() string {
 	if p.isOutgoing {
 		return "d"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -17,7 +18,8 @@ const (
 	smallEcho   = 64 // bytes, which every path supports
 )
 
-// A narrowPath drops the largest packets that an interface can send to some peers. Raft snapshots would not arrive.
+// narrowPath describes the way to some peers whose path MTU is lower than the MTU of the local interface. Full-size packets, such as
+// those of a Raft snapshot, get lost on it.
 type narrowPath struct {
 	link    *net.Interface
 	peers   []string
@@ -27,17 +29,17 @@ type narrowPath struct {
 // checkMTUs returns one finding for each interface, because it has one MTU for all peers.
 func checkMTUs(ctx context.Context, ends []peer) (found []Finding) {
 	var paths []*narrowPath
-	byLink := map[int]*narrowPath{}
 	for _, p := range loop.Parallel(ends, func(n peer) *narrowPath { return measurePath(ctx, n) }) {
 		if p == nil {
 			continue
 		}
-		if first := byLink[p.link.Index]; first != nil {
-			first.peers, first.largest = append(first.peers, p.peers...), min(first.largest, p.largest)
+		i := slices.IndexFunc(paths, func(other *narrowPath) bool { return other.link.Index == p.link.Index })
+		if i < 0 {
+			paths = append(paths, p)
 			continue
 		}
-		byLink[p.link.Index] = p
-		paths = append(paths, p)
+		paths[i].peers = append(paths[i].peers, p.peers...)
+		paths[i].largest = min(paths[i].largest, p.largest)
 	}
 	for _, p := range paths {
 		found = append(found, Finding{

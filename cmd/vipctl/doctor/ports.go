@@ -16,7 +16,8 @@ import (
 	"vipd/vip"
 )
 
-// findListenAddress completes a node file without `listen`. A daemon knows best, because it may have read another file.
+// findListenAddress fills in the address for a node file without `listen`. It prefers the address and ports that the daemon reports,
+// because the daemon may have read another file.
 func (h *Host) findListenAddress() {
 	byDefault, _ := vip.DefaultAddress(func(netip.Addr) bool { return false })
 	ip := byDefault
