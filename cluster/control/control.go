@@ -70,6 +70,8 @@ type Options struct {
 	Links   *bond.Monitor
 	// IsWitness reports whether this node has the keys of a witness.
 	IsWitness func() bool
+	// RunsAsWitness says that the node file asks for a witness, whose daemon does not touch the network.
+	RunsAsWitness bool
 	// IsBooting reports whether the host is still starting its services. It may be nil.
 	IsBooting func() bool
 	// IsReplaced reports whether another program has been installed in place of this one. It may be nil.

@@ -268,7 +268,7 @@ func (c *Control) avoidedWhileUnsteady(holds map[string]uint64) map[string]strin
 
 func (c *Control) fenceConditions() []condition.Condition {
 	switch removedAt := c.core.Fence.Status().RemovedAt; {
-	case c.options.IsWitness() || c.core.Raft.View().Nodes[c.core.Self.Node].IsWitness():
+	case c.options.RunsAsWitness || c.core.Raft.View().Nodes[c.core.Self.Node].IsWitness():
 		return nil // A witness holds nothing, so its packet filter does not matter.
 	case !c.core.Fence.Enforced():
 		return []condition.Condition{condition.OfNode(condition.FenceDisabled, c.core.Self.Node, "")}

@@ -42,8 +42,13 @@ func (c *Control) composeReport() health.Report {
 			condition.OfNode(condition.DiskFailed, c.core.Self.Node, disk.Err.Error()))
 	}
 
-	if self := c.core.Self; self.EntryIn(c.core.Raft.View()).IsWitness() && !c.options.IsWitness() {
-		report.Conditions = append(report.Conditions, condition.OfNode(condition.WitnessHasSecret, self.Node, ""))
+	switch entry := c.core.Self.EntryIn(c.core.Raft.View()); {
+	case entry == nil:
+	case entry.IsWitness() && !c.options.IsWitness():
+		report.Conditions = append(report.Conditions, condition.OfNode(condition.WitnessHasSecret, entry.Name, ""))
+	case !entry.IsWitness() && c.options.RunsAsWitness:
+		report.Unfit = "it has joined as a host, but runs as a witness; remove `witness: true` from its node file and restart vipd, " +
+			"or run `vipctl role " + entry.Name + " witness`"
 	}
 
 	if isReplaced := c.options.IsReplaced; isReplaced != nil && isReplaced() {

@@ -255,6 +255,7 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 	}
 	if report.Unfit != "" && !report.Stopping {
 		add(condition.NodeUnfit, report.Unfit)
+		return list // The rest of the report would only show the consequences.
 	}
 	if report.OtherVRRP {
 		add(condition.ForeignVRRP, "")

@@ -56,6 +56,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 		Kernel:          o.Kernel,
 		Links:           o.Links,
 		IsWitness:       m.Keyring.IsWitness,
+		RunsAsWitness:   o.Witness,
 		IsBooting:       o.IsBooting,
 		IsReplaced:      o.IsReplaced,
 		ScriptDigest:    o.ScriptDigest,
