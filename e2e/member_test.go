@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/e2e/harness"
 )
 
@@ -185,13 +187,7 @@ func TestImpostors(t *testing.T) {
 	s.Must(duplicate.Kill())
 
 	w.step("a copy of %s's data directory starts on a third host", n)
-	clone, err := s.AddHost(s.Wait(), "clone", harness.NodeOptions{Name: n.Name})
-	s.Must(err)
-	s.Must(clone.Kill())
-	s.Must(os.RemoveAll(clone.DataDir))
-	if out, err := exec.CommandContext(s.Wait(), "cp", "-a", n.DataDir, clone.DataDir).CombinedOutput(); err != nil {
-		t.Fatalf("copy: %v: %s", err, out)
-	}
+	clone := s.clone(n)
 	if err := clone.Start(s.Wait()); err != nil {
 		t.Logf("the copy does not start: %v", err)
 	}
@@ -211,6 +207,57 @@ func TestImpostors(t *testing.T) {
 	w.step("the copy is gone")
 	w.awaitServed("node2", web4, web6)
 	w.checkDowntime(web4, at, failoverLimit)
+}
+
+// clone returns a new host with a copy of a node's data directory. Its daemon is not running.
+func (s *scenario) clone(n *harness.Node) *harness.Node {
+	s.Helper()
+	clone, err := s.AddHost(s.Wait(), "clone", harness.NodeOptions{Name: n.Name})
+	s.Must(err)
+	s.Must(clone.Kill())
+	s.Must(os.RemoveAll(clone.DataDir))
+	if out, err := exec.CommandContext(s.Wait(), "cp", "-a", n.DataDir, clone.DataDir).CombinedOutput(); err != nil {
+		s.Fatalf("copy: %v: %s", err, out)
+	}
+	return clone
+}
+
+// The cluster takes a clone with the same IP address for the node. The remedy that the node prints gives it its place back.
+func TestCloneReplacesAnIsolatedNode(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 3)
+	s.apply(web)
+	n := s.Except(s.leader())[0]
+	forgetNeighbours := func() {
+		for _, member := range s.Nodes {
+			s.ip(member, "neighbour", "flush", "all")
+		}
+	}
+	s.Must(n.Host.Cut())
+	clone := s.clone(n)
+	s.ip(clone, "address", "add", n.Host.IPv4.String(), "dev", "eth0")
+	file, err := os.ReadFile(clone.NodeFile)
+	s.Must(err)
+	file = bytes.Replace(file, []byte(clone.Host.IPv4.Addr().String()), []byte(n.Host.IPv4.Addr().String()), 1)
+	s.Must(os.WriteFile(clone.NodeFile, file, 0o644))
+	forgetNeighbours()
+	s.Must(clone.Start(s.Wait()))
+	s.Await("the clone has a lease", func(context.Context) error {
+		if status := s.status(clone); !status.Quorum || status.CatchingUp {
+			return fmt.Errorf("conditions = %q", status.Conditions)
+		}
+		return nil
+	})
+	s.Must(clone.Host.Cut())
+	s.Must(n.Host.Repair())
+	forgetNeighbours()
+	s.awaitCondition(n, condition.DuplicateNode, n.Name)
+
+	s.Must(clone.Kill())
+	s.Must(os.RemoveAll(clone.DataDir))
+	s.Must(n.Terminate(s.Wait()))
+	s.Must(n.Start(s.Wait()))
+	s.awaitHealthy()
 }
 
 // If all daemons stop at once, no acknowledged change is lost, and the addresses return automatically.

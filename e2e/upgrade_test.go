@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
@@ -92,6 +93,7 @@ func (w *watch) checkRefused(newer state.Group, by *harness.Node, remaining []*h
 	if err == nil {
 		w.Fatalf("%s accepted a command that %v cannot read", by, remaining)
 	}
+	w.awaitCondition(by, condition.UpgradePending, "")
 	behind := w.status(by).Commands.Behind
 	for _, n := range remaining {
 		if !strings.Contains(err.Error(), n.Name) || !slices.Contains(behind, n.Name) {

@@ -115,6 +115,10 @@ func (c Code) position() int {
 
 // table lists the conditions in the order in which they are shown within one severity. After changing it, regenerate
 // docs/troubleshooting.md with `go test ./cluster/condition -update`.
+// A drill is a real failover, so it reaches the last choice only if there is no other.
+const retest = "{node} is the last choice until the group's `damping` time has passed. With any other standby drained, " +
+	"`vipctl drill {group}` tests it at once."
+
 var table = []Definition{
 	// The node that produced the status.
 	{
@@ -215,7 +219,7 @@ var table = []Definition{
 	{
 		Code: AddressConflict, Severity: Critical,
 		Message: "Another host also claims an address of {group}, which {node} holds",
-		Remedy:  "Remove the address from that host; the switch's MAC address table shows its port.",
+		Remedy:  "Remove the address from that host; the switch's MAC address table shows its port. The condition ends a minute later.",
 	},
 	{
 		Code: AttachFailed, Severity: Critical,
@@ -336,7 +340,7 @@ var table = []Definition{
 	{
 		Code: NodeUnfit, Severity: Warning,
 		Message: "{node} cannot hold any group",
-		Remedy:  "Run `journalctl -u vipd` on {node} for details.",
+		Remedy:  "Correct the cause on {node}, and restart its vipd if the warning stays.",
 	},
 	{
 		Code: RestartHold, Severity: Warning,
@@ -375,7 +379,8 @@ var table = []Definition{
 		Code: LinkDown, Severity: Warning,
 		Message: "A link of {node} is down",
 		Remedy: "The nodes still reach each other through another link. Check the cables, the switch and the firewalls of this one; " +
-			"`vipctl doctor` on both hosts looks for the cause. If the link is gone for good, take it out of `listen` on both.",
+			"`vipctl doctor` on both hosts looks for the cause. If the link is gone for good, take it out of `listen` on both, " +
+			"and restart their vipd one at a time.",
 	},
 	{
 		Code: UDPBlocked, Severity: Warning,
@@ -441,16 +446,13 @@ var table = []Definition{
 	{
 		Code: Blackholed, Severity: Warning,
 		Message: "{group} was unreachable when {node} last held it, and is untested there since",
-		Remedy: "Make the network pass the address to {node}. `vipctl drill {group}` tests it again. " +
-			"Otherwise {node} is the last choice until the group's `damping` time has passed.",
+		Remedy:  "Make the network pass the address to {node}. " + retest,
 	},
 	{
 		Code: ServiceFailed, Severity: Warning,
 		Message: "A service check of {group} failed when {node} last held it, and is untested there since",
-		Remedy: "Repair the service or the firewall on {node}. `vipctl drill {group}` tests it again, and so does " +
-			"`vipctl move {group} {node}` while the group is down. " +
-			"Otherwise {node} is the last choice until the group's `damping` time has passed, or the check begins to pass " +
-			"on its loopback address.",
+		Remedy: "Repair the service or the firewall on {node}. " + retest + " So does `vipctl move {group} {node}` while the " +
+			"group is down. The wait also ends when the check begins to pass on the loopback address.",
 	},
 	{
 		Code: RoutesMissing, Severity: Warning,
@@ -460,14 +462,13 @@ var table = []Definition{
 	{
 		Code: PrepareFailed, Severity: Warning,
 		Message: "The prepare script of {group} failed on {node}",
-		Remedy: "`journalctl -u vipd` on {node} has the script's output. `vipctl drill {group}` tests it again. " +
-			"Otherwise {node} is the last choice until the group's `damping` time has passed.",
+		Remedy:  "`journalctl -u vipd` on {node} has the script's output. " + retest,
 	},
 	{
 		Code: ReleaseFailed, Severity: Warning,
 		Message: "The release script of {group} failed on {node}",
 		Remedy: "The group has moved anyway, so check what the script left behind on {node}. " +
-			"`journalctl -u vipd` there has its output.",
+			"`journalctl -u vipd` there has its output. The warning ends after the group's `damping` time.",
 	},
 	{
 		Code: ScriptDiffers, Severity: Warning,
@@ -483,7 +484,8 @@ var table = []Definition{
 	{
 		Code: NotifyFailed, Severity: Warning,
 		Message: "A notify script of {group} failed on {node}",
-		Remedy:  "`journalctl -u vipd` on {node} has the script's output.",
+		Remedy: "`journalctl -u vipd` on {node} has the script's output. The warning ends when the group's scripts next " +
+			"succeed there. A move runs them, and so does a restart of vipd.",
 	},
 	{
 		Code: PrefixTooWide, Severity: Warning,

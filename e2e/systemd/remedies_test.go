@@ -140,25 +140,9 @@ var mistakes = []mistake{
 		finding: "MiB left",
 		follow:  func(f doctor.Finding) string { return printed("du .*")(f) + " | grep /mnt/junk && rm -r /mnt/junk" }, undo: "rm " + nodeFile,
 	},
-	{
+	{ // TestLongConditionRemedies has the other conditions.
 		name: "pause", cause: "vipctl pause",
 		finding: "Automatic failover is paused", follow: printed("vipctl resume"),
-	},
-	{
-		name: "drain", cause: "vipctl drain --force host2",
-		finding: "host2 is drained", follow: printed("vipctl undrain [^`]*"),
-	},
-	{
-		name: "restart-hold", cause: "vipctl restart-hold 5s",
-		finding: "has a restart-hold", follow: described("Wait until the hold expires", "true"),
-	},
-	{
-		name: "no fence", cause: "echo 'fence: none' >" + nodeFile + "; systemctl restart vipd",
-		finding: "runs with `fence: none`", follow: described("Remove `fence: none` from the node file, and restart vipd", "rm "+nodeFile+"; systemctl restart vipd"),
-	},
-	{
-		name: "foreign address", cause: "ip address add 192.168.1.100/32 dev uplink",
-		finding: "Another program added a virtual IP", follow: described("from the interface", "ip address delete 192.168.1.100/32 dev uplink"),
 	},
 	{
 		name:    "port",
