@@ -80,7 +80,7 @@ in-virtual-time:
 # These packages are pure functions and searches, or run on one thread in virtual time. The race detector makes them
 # ten times slower, so only test-long uses it on them.
 WORLD := cluster/internal/world
-PURE := cluster/core/promise cluster/core/link cluster/control/placement cluster/core/state cluster/spec
+PURE := cluster/core/promise cluster/core/link cluster/control/placement cluster/core/state cluster/spec cluster/migrate
 IMPORTER := cmd/vipctl/importer
 PACKAGES = $(shell PATH="$(PATH)" go list ./...)
 UNIT = $(filter-out vipd/e2e vipd/e2e/%,$(PACKAGES))
@@ -136,7 +136,7 @@ test-e2e: package ## test whole clusters in network namespaces and virtual machi
 	@.ci/setup test
 	@.ci/build-former $(notdir $(wildcard e2e/testdata/upgrade/*)) >/dev/null
 	$(E2E) -run '$(RUN_ALONE)' -parallel 1 ./e2e
-	$(E2E) -skip '^TestLong|$(RUN_ALONE)' -p 3 -parallel 3 $(SLOWEST_FIRST:%=./e2e/%)
+	$(E2E) -skip '^TestLong|$(RUN_ALONE)' -p 4 -parallel 3 $(SLOWEST_FIRST:%=./e2e/%)
 
 test-release: ## test installation, upgrade, downgrade and removal on systemd hosts (needs root; part of test-long)
 	@.ci/setup long
