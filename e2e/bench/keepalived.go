@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// keepalived runs one VRRP instance, or one for every sixteen addresses. The tracked file exists only for planned moves.
+// keepalived runs one VRRP instance, or several if it has many addresses. The tracked file exists only for planned moves.
 type keepalived struct {
 	// advert is the advertisement interval. 0 selects the defaults: VRRP version 2 and one second.
 	advert time.Duration
-	// addresses, if set, is the total number of addresses.
-	addresses int
+	// addresses, if set, is the total number of addresses, and perInstance the number in each instance.
+	addresses, perInstance int
 	// missedAdverts is after how many intervals a backup takes over. 0 selects the default of three.
 	missedAdverts int
 	// usesSecondLink sends the adverts on the second network.
@@ -25,12 +25,16 @@ type keepalived struct {
 
 // keepalivedTuning enables intervals below a second, and protects the VRRP process from a busy host. Without the higher
 // limit, the kernel would kill that process after 10 ms of uninterrupted work. The last option makes the surviving master
-// send gratuitous ARP after there have been two.
+// send gratuitous ARP after there have been two. The buffers take the kernel's reports of hundreds of addresses.
 const keepalivedTuning = `global_defs {
   vrrp_version 3
   vrrp_rt_priority 10
   vrrp_rlimit_rttime 10000000
   vrrp_no_swap
+  vrrp_netlink_cmd_rcv_bufs 8388608
+  vrrp_netlink_cmd_rcv_bufs_force true
+  vrrp_netlink_monitor_rcv_bufs 8388608
+  vrrp_netlink_monitor_rcv_bufs_force true
   vrrp_higher_prio_send_advert true
 }
 `
@@ -87,7 +91,7 @@ func (k keepalived) files(host int) map[string]string {
 	if k.missedAdverts > 0 {
 		tracked += fmt.Sprintf("  down_timer_adverts %d\n", k.missedAdverts)
 	}
-	for i, addresses := range slices.Collect(slices.Chunk(manyAddresses(k.addresses), 16)) {
+	for i, addresses := range slices.Collect(slices.Chunk(manyAddresses(k.addresses), max(k.perInstance, 1))) {
 		config += fmt.Sprintf(keepalivedInstance,
 			i+1, link, vrrpPriority(host), advert.Seconds(), strings.Join(addresses, suffix+"\n    ")+suffix, tracked)
 	}

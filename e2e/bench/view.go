@@ -42,21 +42,23 @@ func (v view) withConnection(s setting, f fault) string {
 }
 
 // Losses returns the table of the faults in which vipd does worse.
-func (v view) Losses() table { return byFault(v.plan.rivals, vipdWeaknesses, v.withConnection) }
+func (v view) Losses() table { return byFault(v.plan.rivals(), vipdWeaknesses, v.withConnection) }
 
 // Failures returns the table of the other failures, and of maintenance.
-func (v view) Failures() table { return byFault(v.plan.rivals, holderFailures, v.withConnection) }
+func (v view) Failures() table { return byFault(v.plan.rivals(), holderFailures, v.withConnection) }
 
 // TwoNetworks returns the table of the hosts with a second network.
 func (v view) TwoNetworks() table { return byFault(v.plan.twoNetworks, linkFaults, v.downtime) }
 
 // Announced returns the table of the faults that announce themselves.
-func (v view) Announced() table { return byFault(v.plan.announced, announcedFaults, v.downtime) }
+func (v view) Announced() table {
+	return byFault(slices.Concat(v.plan.announced, v.plan.manyGroups), announcedFaults, v.downtime)
+}
 
 // Timing returns the failover time of each setting beside the pause that it tolerates.
 func (v view) Timing() table {
 	t := table{{"", "Downtime after a silent cut: median (best to worst)", "Longest pause without a failover", "An idle TCP connection"}}
-	for _, s := range slices.Concat(v.plan.rivals, v.plan.others) {
+	for _, s := range v.plan.timings() {
 		cuts := v.Results.cell(s.id, cableCut.id)
 		t = append(t, []string{fmt.Sprintf("%s (`%s`)", s.title, s.id), cuts.medianAndRange(), v.pause(s.id), cuts.connections()})
 	}
@@ -78,7 +80,7 @@ func (v view) pause(setting string) string {
 // Idle returns the table of idle costs.
 func (v view) Idle() table {
 	t := table{{"", "CPU (of one core)", "CPU, busiest host", "Memory", "Packets per second", "Traffic", "Disk writes"}}
-	for _, s := range slices.Concat(v.plan.rivals, v.plan.others[:1], []setting{v.plan.witness, v.plan.large, v.plan.pacemaker}) {
+	for _, s := range []setting{v.plan.vipd, v.plan.tuned, v.plan.untuned, v.plan.witness, v.plan.large, v.plan.pacemaker} {
 		costs := v.Results.idleCosts(s.id)
 		if s.id == v.plan.witness.id {
 			costs = slices.DeleteFunc(costs, func(cost idleCost) bool { return cost.Host != 3 })
