@@ -149,6 +149,9 @@ func (c *cluster) judgeOutage(g *group) {
 		g.add(condition.GroupDown, detail, time.Time{})
 	case conflict != "":
 		g.add(condition.AddressInUse, conflict, time.Time{})
+	case c.report(assigned).StartupWait:
+		detail := assigned + " is waiting until earlier leases have expired, which takes up to a minute after `vipctl recover`"
+		g.add(condition.GroupDown, detail, time.Time{})
 	default:
 		g.add(condition.GroupDown, assigned+" has not added the addresses yet", time.Time{})
 	}

@@ -61,6 +61,9 @@ func TestRecoverFromOneVoter(t *testing.T) {
 		mustCall(survivor, request)
 		w.Sleep(time.Until(restartHoldEnd))
 		w.expectNoHolder("g1", "a lost host may still have a restart-hold")
+		if !warns(survivor, condition.GroupDown, "earlier leases") {
+			w.Fail("status does not explain the wait: %v", mustCall(survivor, api.StatusRequest{}).Conditions)
+		}
 		w.awaitHolder("g1", survivor, 10*time.Second)
 		holder.Start()
 		w.stays("g1", survivor, 10*time.Second)
