@@ -34,19 +34,25 @@ func (h Host) others() (others []peer) {
 		return nil
 	}
 	for _, n := range h.Status.Nodes {
-		addr, err := netip.ParseAddrPort(n.Address)
-		if err != nil || n.Name == h.Status.Node {
+		addr, gossip := h.addressesOf(n)
+		if !addr.IsValid() || n.Name == h.Status.Node {
 			continue
-		}
-		gossip, err := netip.ParseAddrPort(n.Gossip)
-		if err != nil { // The daemon is older than this vipctl.
-			gossip = netip.AddrPortFrom(addr.Addr(), uint16(h.File.GossipPort))
 		}
 		isDown := n.State == api.Failed || n.State == api.Unreachable
 		isSilent := isDown && !h.Status.Conditions.Has(condition.Drill, n.Name)
 		others = append(others, peer{name: n.Name, addr: addr, gossip: gossip, isSilent: isSilent})
 	}
 	return others
+}
+
+// addressesOf returns where a node is reached. cluster is invalid if the status does not say.
+func (h Host) addressesOf(n api.NodeStatus) (cluster, gossip netip.AddrPort) {
+	cluster, _ = netip.ParseAddrPort(n.Address)
+	gossip, err := netip.ParseAddrPort(n.Gossip)
+	if err != nil { // The daemon is older than this vipctl.
+		gossip = netip.AddrPortFrom(cluster.Addr(), uint16(h.File.GossipPort))
+	}
+	return cluster, gossip
 }
 
 // checkAll runs a check on all items concurrently, and returns the findings in the order of the items.

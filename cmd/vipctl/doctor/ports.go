@@ -36,11 +36,10 @@ func (h Host) ownAddresses() (cluster, gossip netip.AddrPort, ok bool) {
 	}
 	for _, n := range h.Status.Nodes {
 		if n.Name == h.Status.Node {
-			cluster, _ = netip.ParseAddrPort(n.Address)
-			gossip, _ = netip.ParseAddrPort(n.Gossip)
+			cluster, gossip = h.addressesOf(n)
 		}
 	}
-	return cluster, gossip, cluster.IsValid() && gossip.IsValid() && linkOf(cluster.Addr()) != nil
+	return cluster, gossip, cluster.IsValid() && linkOf(cluster.Addr()) != nil
 }
 
 // checkPorts reports the ports that the daemon would be unable to bind when it becomes a member or starts.

@@ -18,11 +18,7 @@ func TestRulesThatDropResets(t *testing.T) {
 	need.Tools(t, "nft", "ip", "iptables-nft")
 	runtime.LockOSThread() // Never unlocked, because the thread changes its namespace.
 	need.OK(t, unix.Unshare(unix.CLONE_NEWNET))
-	run := func(command string) {
-		t.Helper()
-		shell(t, command)
-	}
-	run("ip link add eth0 type veth")
+	shell(t, "ip link add eth0 type veth")
 	address := state.Address{Prefix: netip.MustParsePrefix("192.0.2.10/24"), Interface: "eth0"}
 	h := Host{Spec: &spec.Spec{Groups: []state.Group{{Name: "web", Addresses: []state.Address{address}}}}}
 	output := func(rules string) string {
@@ -42,14 +38,14 @@ func TestRulesThatDropResets(t *testing.T) {
 		"iptables-nft -P OUTPUT DROP; iptables-nft -A OUTPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT": false,
 		"iptables-nft -P OUTPUT DROP; iptables-nft -A OUTPUT -m owner --uid-owner 33 -j ACCEPT":            true,
 	} {
-		run("nft flush ruleset; " + command)
+		shell(t, "nft flush ruleset; "+command)
 		found := h.checkResets(t.Context())
 		if (len(found) > 0) != wantFinding {
 			t.Errorf("after %s: found %v", command, found)
 		}
 		for _, finding := range found {
 			remedy, _, _ := strings.Cut(finding.Remedy, ", and")
-			run(strings.Replace(remedy, "iptables", "iptables-nft", 1) + "; iptables-nft -S")
+			shell(t, strings.Replace(remedy, "iptables", "iptables-nft", 1)+"; iptables-nft -S")
 			if left := h.checkResets(t.Context()); len(left) > 0 {
 				t.Errorf("after %s and %s: found %v", command, remedy, left)
 			}
