@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"os"
 	"testing"
 	"time"
 
@@ -118,4 +119,24 @@ func TestRestartHoldAbandoned(t *testing.T) {
 	if s.hasAddress(n, web4) != (next == n) {
 		s.Errorf("%s holds web; %s has its address: %v", next, n, s.hasAddress(n, web4))
 	}
+}
+
+// A witness cannot remove what its predecessor has left on the host, so no other node may serve before that lease has ended.
+func TestHolderRestartsAsAWitness(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 3)
+	s.apply(web)
+	n := s.holder("web")
+	w := s.watch(web4, web6)
+	w.awaitHeld("web", n, web4, web6)
+	s.restartHold(n)
+	w.step("%s restarts as a witness", n)
+	s.Must(n.Terminate(s.Wait()))
+	file, err := os.ReadFile(n.NodeFile)
+	s.Must(err)
+	s.Must(os.WriteFile(n.NodeFile, append(file, "\nwitness: true\n"...), 0o644))
+	s.Must(n.Start(s.Wait()))
+	s.awaitCondition(n, condition.NodeUnfit, n.Name)
+	w.awaitTakeover("web", n, web4, web6)
+	w.observe(time.Second) // The watch fails the test if it has seen two holders.
 }

@@ -125,6 +125,7 @@ func (c *Core) openLease() error {
 		Peers:        leaseSender{c},
 		Gate:         c.Gate,
 		RestartHold:  c.RestartHold,
+		Unprivileged: c.options.Witness,
 		ScriptAlarm:  c.options.Alarms.Scripts,
 		Disk:         c.Stores.Voter,
 		RuntimeStore: c.options.RuntimeStore,

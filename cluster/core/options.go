@@ -20,6 +20,7 @@ type Options struct {
 	Version string            // the version of this build
 	Labels  map[string]string // matched by the groups' selectors
 	Fence   bool              // whether the kernel enforces the lease
+	Witness bool              // this node votes but holds no addresses, so it needs no privileges
 
 	// Listen is the address on which this node listens for its peers. The zero Addr means that of the default route.
 	Listen netip.Addr

@@ -19,7 +19,6 @@ type Options struct {
 	Advertise string
 	Socket    func() (net.Listener, error) // opens the socket for vipctl
 	Access    api.Access                   // who may use that socket
-	Witness   bool                         // this node votes but holds no addresses, so it needs no privileges
 	Links     *bond.Monitor                // watches this host's links; if nil, cluster.New creates one
 	// Bonds reads the bonds from the current node file. It may be nil.
 	Bonds func() ([]bond.Config, error)

@@ -59,7 +59,8 @@ func newLease(o Options, shared sharedParts, id promise.LeaseID, predecessor *sa
 }
 
 // newClient returns the client of a new process. After a restart-hold it continues the previous process's lease. After any other
-// restart it names that lease to the voters, who can then end it early. After a boot there is no previous lease.
+// restart it names that lease to the voters, who can then end it early. After a boot there is no previous lease, and one
+// whose addresses may still be on the host has to run out.
 func newClient(o Options, id promise.LeaseID, predecessor *savedState) *promise.Client {
 	timing := promise.ProvisionalTiming(o.Disk.MaxLease())
 	switch adopted := o.RestartHold.Adopted; {
@@ -67,7 +68,7 @@ func newClient(o Options, id promise.LeaseID, predecessor *savedState) *promise.
 		client := promise.ResumeClient(timing, adopted.Client)
 		client.Keep(adopted.has)
 		return client
-	case predecessor != nil: // OpenHost has removed its addresses.
+	case predecessor != nil && !o.Unprivileged: // OpenHost has removed its addresses.
 		return promise.NewClient(id, predecessor.LeaseID, timing)
 	}
 	return promise.NewClient(id, 0, timing)

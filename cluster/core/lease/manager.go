@@ -38,6 +38,8 @@ type Options struct {
 	Peers       Sender
 	Gate        *Gate
 	RestartHold *RestartHold
+	// Unprivileged says that this process cannot remove what its predecessor may have left on the host.
+	Unprivileged bool
 	// ScriptAlarm kills the scripts that rely on the lease; see [platform.Alarms].
 	ScriptAlarm platform.Alarm
 	Disk        Disk
