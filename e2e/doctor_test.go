@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -113,5 +114,25 @@ func TestDoctor(t *testing.T) {
 		if !seen {
 			t.Errorf("missing finding %+v; got %+v", want, found)
 		}
+	}
+}
+
+// A host without a quorum cannot tell the holder from a stranger, and must not advise taking the address away from it.
+func TestDoctorWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	s := formCluster(t, 3)
+	g := web
+	g.Probe = true
+	s.apply(g)
+	n := s.Except(s.holder("web"))[0]
+	s.Must(n.Terminate(s.Wait()))
+	s.Must(n.Host.Command(s.Wait(), "nft", "table inet f { chain c { type filter hook input priority 0; policy drop; }; }").Run())
+	s.Must(n.Start(s.Wait()))
+	found, _ := s.runDoctor(n)
+	isAbout := func(topic string) bool {
+		return slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.About == topic && f.Severity == doctor.Problem })
+	}
+	if !isAbout("firewall") || isAbout("address") {
+		t.Errorf("findings = %+v, want a problem with the firewall, and none with an address", found)
 	}
 }

@@ -164,7 +164,7 @@ func (h Host) virtualIPs() []virtualIP {
 				link:       a.Interface,
 				prefix:     a.Prefix,
 				holder:     statuses[g.Name].Holder,
-				isUnknown:  statuses[g.Name].State == api.GroupUnknown,
+				isUnknown:  !h.Status.Quorum || statuses[g.Name].State == api.GroupUnknown,
 				probe:      g.Probe,
 				fallsBack:  g.FallsBack(),
 				deprecated: a.Prefix.Addr().Is6() && a.PreferredLft != "forever",

@@ -28,8 +28,16 @@ type packet struct {
 // packets between the nodes. It reports only definite drops, and assumes that a rule it does not understand may accept
 // the packet.
 func (h Host) checkFirewall(context.Context) []Finding {
+	if len(h.File.Listen) == 0 {
+		return []Finding{{
+			Severity: Note,
+			About:    "firewall",
+			Text:     "the firewall was not checked, because this node's address is unknown",
+			Remedy:   "name the daemon's node file with --config, and set listen there",
+		}}
+	}
 	conn, err := nftables.New()
-	if err != nil || len(h.File.Listen) == 0 {
+	if err != nil {
 		return nil
 	}
 	return droppedPackets(conn, h.packets())
