@@ -116,10 +116,10 @@ func (w *World) judgeTotals(events []row) (complaints []string) {
 			rows = slices.DeleteFunc(slices.Clone(events), func(r row) bool { return r == harmless })
 		}
 		moves := len(c.holders) - 1
-		if moves > 2*len(rows) {
+		if moves > 2*len(rows) { // An event may move a group away and back.
 			complaints = append(complaints, fmt.Sprintf("%s was held by %s", c, names(c.holders)))
 		}
-		for range moves / 2 {
+		for range moves / 2 { // Each way back is a planned move.
 			rows = append(rows, plannedMove)
 		}
 		var downtime time.Duration

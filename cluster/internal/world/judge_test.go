@@ -28,7 +28,7 @@ func TestTableIsDocumented(t *testing.T) {
 	}
 }
 
-// A holder that drops its address for an instant has no excuse, even while a standby is down.
+// A holder that clients lose for an instant has no excuse, even while a standby is down.
 func TestJudgeNoticesAShortOutage(t *testing.T) {
 	Play(t, threeHosts, func(w *World) {
 		holder := w.Holder("g1")

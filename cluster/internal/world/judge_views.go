@@ -126,7 +126,7 @@ func (w *World) judgeHealth() (complaints []string) {
 	}
 	for _, h := range w.fullNodes() {
 		if _, err := call(h, api.DrainRequest{Node: h.Name, On: true, DryRun: true}); err != nil {
-			// This has to read as it did at rest, when the roles of the hosts may have been the reverse.
+			// The caller compares complaints with those before the event. The hosts may have swapped roles, so this names none.
 			complain("a drain is refused on a host that holds g1: %t", h.Holds("g1"))
 		}
 	}
