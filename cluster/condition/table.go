@@ -462,7 +462,7 @@ var table = []Definition{
 	{
 		Code: PrepareFailed, Severity: Warning,
 		Message: "The prepare script of {group} failed on {node}",
-		Remedy:  "`journalctl -u vipd` on {node} has the script's output. " + retest,
+		Remedy:  "Repair the cause; `journalctl -u vipd` on {node} has the script's output. " + retest,
 	},
 	{
 		Code: ReleaseFailed, Severity: Warning,
