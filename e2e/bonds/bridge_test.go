@@ -55,7 +55,7 @@ func TestHostsBridgeOnBond(t *testing.T) {
 	before := s.assignment()
 	s.Must(node1.Host.Port.CutCarrier())
 	awaitCondition(condition.BondDegraded)
-	s.checkContains(s.vipctl(node1, "bond"), "eth0: has no carrier")
+	s.checkContains(s.vipctl(node1, "bond"), "eth0: no carrier")
 	s.Must(w.Await(s.Wait(), webVIP, node1.Name))
 	if after := s.assignment(); after != before {
 		t.Errorf("one lost link has moved the group: %s, before %s", after, before)
