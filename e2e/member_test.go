@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -236,10 +235,7 @@ func TestCloneReplacesAnIsolatedNode(t *testing.T) {
 	s.Must(n.Host.Cut())
 	clone := s.clone(n)
 	s.ip(clone, "address", "add", n.Host.IPv4.String(), "dev", "eth0")
-	file, err := os.ReadFile(clone.NodeFile)
-	s.Must(err)
-	file = bytes.Replace(file, []byte(clone.Host.IPv4.Addr().String()), []byte(n.Host.IPv4.Addr().String()), 1)
-	s.Must(os.WriteFile(clone.NodeFile, file, 0o644))
+	s.editNodeFile(clone, clone.Host.IPv4.Addr().String(), n.Host.IPv4.Addr().String())
 	forgetNeighbours()
 	s.Must(clone.Start(s.Wait()))
 	s.Await("the clone has a lease", func(context.Context) error {

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"errors"
-	"os"
 	"testing"
 	"time"
 
@@ -132,9 +131,7 @@ func TestHolderRestartsAsAWitness(t *testing.T) {
 	s.restartHold(n)
 	w.step("%s restarts as a witness", n)
 	s.Must(n.Terminate(s.Wait()))
-	file, err := os.ReadFile(n.NodeFile)
-	s.Must(err)
-	s.Must(os.WriteFile(n.NodeFile, append(file, "\nwitness: true\n"...), 0o644))
+	s.editNodeFile(n, "listen:", "witness: true\nlisten:")
 	s.Must(n.Start(s.Wait()))
 	s.awaitCondition(n, condition.NodeUnfit, n.Name)
 	w.awaitTakeover("web", n, web4, web6)

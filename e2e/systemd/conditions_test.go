@@ -14,8 +14,8 @@ import (
 	"vipd/cluster/condition"
 )
 
-// A cure provokes a condition, and follows the remedy that `vipctl doctor` prints for it until the condition is gone.
-type cure struct {
+// A remedyCase has the commands that cause a condition, and those that carry out its remedy.
+type remedyCase struct {
 	code   condition.Code
 	at     int // the index of the host that reports it
 	cause  []step
@@ -55,30 +55,30 @@ configure() { echo "$1" >` + nodeFile + `; systemctl restart vipd; }
 
 func TestEveryRemedyIsFollowed(t *testing.T) {
 	followed := map[condition.Code]bool{}
-	for _, c := range slices.Concat(founding, slices.Concat(stories...)) {
+	for _, c := range slices.Concat(bootstrapCases, slices.Concat(sequences...)) {
 		followed[c.code] = true
 	}
 	for _, d := range condition.Definitions() {
 		if test, isElsewhere := followedElsewhere[d.Code]; isElsewhere == followed[d.Code] {
-			t.Errorf("%s: has a cure = %v, followed by %q; want one of the two", d.Code, followed[d.Code], test)
+			t.Errorf("%s: has a case = %v, followed by %q; want one of the two", d.Code, followed[d.Code], test)
 		}
 	}
 }
 
-// Each remedy ends its condition, and each story leaves a cluster that works.
+// Each remedy ends its condition, and the cluster is healthy again after each sequence of cases.
 func TestLongConditionRemedies(t *testing.T) {
 	s := newScenario(t, debian, builtPackage(t))
 	s.each((*host).boot)
 	s.each(func(h *host) { h.run("nft flush ruleset; apt install ./vipd_*.deb && systemctl start vipd") })
-	s.tell(founding)
-	for _, story := range stories {
-		s.part(string(story[0].code), func() { s.tell(story) })
+	s.runCases(bootstrapCases)
+	for _, sequence := range sequences {
+		s.part(string(sequence[0].code), func() { s.runCases(sequence) })
 	}
 }
 
-func (s *scenario) tell(story []cure) {
+func (s *scenario) runCases(sequence []remedyCase) {
 	s.Helper()
-	for _, c := range story {
+	for _, c := range sequence {
 		s.perform(c.cause...)
 		s.follow(c)
 	}
@@ -86,7 +86,7 @@ func (s *scenario) tell(story []cure) {
 	s.perform(onHost1("vipctl status --wait --timeout 90s; vipctl move web host1; vipctl move web --auto"), onAll("vipctl status --wait"))
 }
 
-func (s *scenario) follow(c cure) {
+func (s *scenario) follow(c remedyCase) {
 	s.Helper()
 	h := s.hosts[c.at]
 	var remedy string

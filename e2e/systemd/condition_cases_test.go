@@ -25,23 +25,23 @@ var followedElsewhere = map[condition.Code]string{
 }
 
 var (
-	token    = onHost1("`vipctl token`")
-	drill    = onHost1("held host2; vipctl drain host3; until vipctl drill web --dry-run; do sleep .2; done; `vipctl drill web` --yes; vipctl undrain host3 # any other standby drained")
-	founding = []cure{
+	token          = onHost1("`vipctl token`")
+	drill          = onHost1("held host2; vipctl drain host3; until vipctl drill web --dry-run; do sleep .2; done; `vipctl drill web` --yes; vipctl undrain host3 # any other standby drained")
+	bootstrapCases = []remedyCase{
 		{code: condition.NotInCluster, remedy: []step{onHost1("`vipctl init`")}},
 		{code: condition.NotInCluster, at: 1, remedy: []step{token, onHost2("`vipctl join -`")}},
 		{code: condition.NotInCluster, at: 2, remedy: []step{token, onHost3("`vipctl join -`")}},
 		{code: condition.NoGroups, remedy: []step{onHost1("web # vipctl apply -f FILE")}},
 	}
-	// Within a story, each cure begins where the one before it has ended.
-	stories = slices.Concat(nodeStories, networkStories, addressStories, checkStories, scriptStories, memberStories)
+	// The cases of a sequence run in order, and the cluster is not reset between them.
+	sequences = slices.Concat(nodeSequences, networkSequences, addressSequences, checkSequences, scriptSequences, memberSequences)
 )
 
 const (
 	cutOff = "drop netdev '' 'ingress device eth0'; drop netdev '' 'egress device eth0' "
 )
 
-var nodeStories = [][]cure{
+var nodeSequences = [][]remedyCase{
 	{{code: condition.NodeStopped, cause: []step{onHost2("systemctl stop vipd")}, remedy: []step{onHost2("`systemctl start vipd`")}}},
 	{{code: condition.NodeFailed, cause: []step{onHost2(cutOff)}, remedy: []step{onHost2("`systemctl status vipd`; pass # the network")}}},
 	{
@@ -81,7 +81,7 @@ var nodeStories = [][]cure{
 
 const twoLinks = `n=$(hostname | tr -d host); ip address add 10.1.1.$n/24 dev eth0; configure "listen: [192.168.1.1$n, 10.1.1.$n]"; vipctl status --wait`
 
-var networkStories = [][]cure{
+var networkSequences = [][]remedyCase{
 	{{
 		code: condition.NoLeader, cause: []step{onAll("drop inet 'tcp dport 7957'")},
 		remedy: []step{onHost1("`vipctl doctor` | grep 'drops.*7957'; `systemctl stop vipd`"), onHost2("held 'host[23]'"), onHost1("systemctl start vipd"), onAll("pass")},
@@ -128,7 +128,7 @@ const (
 	giveVIP   = "ip address delete 192.168.1.100/24 dev eth0 # Remove the address from that host"
 )
 
-var addressStories = [][]cure{
+var addressSequences = [][]remedyCase{
 	{{
 		code: condition.GroupUnreachable, cause: []step{onHost1("web 'nodes: [host1]';" + dropARP + ";" + dropPings)},
 		remedy: []step{onHost1("pass # Check the firewall of host1")},
@@ -179,7 +179,7 @@ const (
 	siteCheck  = "web 'checks: [c]' '{name: c, http: \"http://192.168.1.100/\", about: service, start_period: 4s}'"
 )
 
-var checkStories = [][]cure{
+var checkSequences = [][]remedyCase{
 	{
 		{
 			code: condition.CheckFailing, cause: []step{onHost1(nginxCheck), onHost2("systemctl stop nginx")},
@@ -235,7 +235,7 @@ const (
 	byHand     = "runuser -u vipd-script -- /etc/vipd/scripts/s check || echo 0 >/var/lib/provider # script by hand"
 )
 
-var scriptStories = [][]cure{
+var scriptSequences = [][]remedyCase{
 	{{
 		code:   condition.PrepareFailed,
 		cause:  []step{onAll(failOnce), onHost1("touch /var/lib/broken; vipctl move web host2; web 'prepare: /etc/vipd/scripts/s'; vipctl move web host1 || true")},
@@ -275,7 +275,7 @@ const (
 	forgetsHost3 = "vipctl remove --force host3"
 )
 
-var memberStories = [][]cure{
+var memberSequences = [][]remedyCase{
 	{
 		{code: condition.NodeFailed, cause: []step{onHost3(cutOff)}, remedy: []step{onHost1(removeHost3)}},
 		{code: condition.NodeRemoved, at: 2, cause: []step{onHost3("pass")}, remedy: []step{token, onHost3(joinHost3)}},
