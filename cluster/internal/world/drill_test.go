@@ -20,8 +20,8 @@ func drillAt(h *Host) (api.DrillResult, error) {
 	defer cancel()
 	// The holder stops renewing only once the order has reached it, and then uses its whole lease.
 	holder := h.world.Holder("g1")
-	h.world.disturb(holder)
-	defer time.AfterFunc(state.LAN.Renew, func() { h.world.disturb(holder) }).Stop()
+	h.world.touch(holder)
+	defer time.AfterFunc(state.LAN.Renew, func() { h.world.touch(holder) }).Stop()
 	return api.Call(ctx, h.Node(), api.DrillRequest{Group: "g1"})
 }
 

@@ -50,13 +50,13 @@ var pathCut = everydayEvent{name: "path to a peer cut", row: harmless, begin: fu
 
 // Without that path, both hosts of a pair serve. Clients then follow the one that remains.
 var splitPair = everydayEvent{name: "hosts separated", row: plannedMove, begin: func(w *World, h *Host) func() {
-	w.disturb(w.Holder("g1"))
+	w.touch(w.Holder("g1"))
 	return pathCut.begin(w, h)
 }}
 
 // This disk has no reserve, so the daemon restarts once it can write again.
 var fullDisk = everydayEvent{name: "disk full", row: failover, begin: func(w *World, h *Host) func() {
-	w.disturb(h)
+	w.touch(h)
 	h.FullDisk(true)
 	return func() { h.FullDisk(false) }
 }}
@@ -139,7 +139,7 @@ func (s everydaySetup) serviceEvents() (events []everydayEvent) {
 				return failService(w.hosts...)
 			}},
 			everydayEvent{name: "one request fails", row: failedCheck, hits: anyHost, begin: func(w *World, h *Host) func() {
-				w.disturb(h)
+				w.touch(h)
 				h.FailOneRequest()
 				return nothing
 			}})
@@ -176,12 +176,12 @@ func (s everydaySetup) commands() []everydayEvent {
 	}
 	events = append(events,
 		everydayEvent{name: "move", row: plannedMove, hits: everyone, begin: func(w *World, h *Host) func() {
-			w.disturb(h)
+			w.touch(h)
 			order(h, api.MoveRequest{Group: "g1", Node: w.Hosts(h)[0].Name})
 			return func() { order(h, api.MoveRequest{Group: "g1", Auto: true}) }
 		}},
 		everydayEvent{name: "drain", row: plannedMove, hits: anyHost, begin: func(w *World, h *Host) func() {
-			w.disturb(h)
+			w.touch(h)
 			order(h, api.DrainRequest{Node: h.Name, On: true, Force: s.Hosts == 2})
 			return func() { order(h, api.DrainRequest{Node: h.Name}) }
 		}},
@@ -190,7 +190,7 @@ func (s everydaySetup) commands() []everydayEvent {
 		events = append(events,
 			everydayEvent{name: "upgrade with a restart-hold", row: harmless, hits: anyHost, begin: upgrade},
 			everydayEvent{name: "drill", row: failover, hits: everyone, begin: func(w *World, h *Host) func() {
-				w.disturb(h)
+				w.touch(h)
 				order(h, api.DrillRequest{Group: "g1"})
 				return nothing
 			}})
@@ -248,7 +248,7 @@ func addGroup(w *World, at *Host) (end func()) {
 }
 
 func leave(w *World, h *Host) (end func()) {
-	w.disturb(h)
+	w.touch(h)
 	order(h, api.LeaveRequest{})
 	return func() { order(h, api.JoinRequest{Token: w.token(w.Hosts(h)[0])}) }
 }

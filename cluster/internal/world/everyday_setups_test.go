@@ -61,7 +61,7 @@ var everydaySetups = []everydaySetup{
 
 // everydayChecks are the checks that the setups can use.
 var everydayChecks = []struct{ name, keys string }{
-	{"http", "http: http://127.0.0.1/"},
+	{localCheck, "http: http://127.0.0.1/"},
 	{"site", "http: http://10.0.1.1/, about: service"},
 	{"second-site", "http: http://10.0.1.2/, about: service"},
 	{"primary", "http: http://127.0.0.1/primary, about: role"},

@@ -143,10 +143,10 @@ func (tr trial) play(t *testing.T, seed uint64) {
 }
 
 // complain fails the trial for each complaint of the judge.
-func (w *World) complain(tr trial, complaints []string) {
+func (w *World) complain(tr trial, found complaints) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, complaint := range complaints {
+	for _, complaint := range found {
 		w.fail("%s: %s", tr, complaint)
 	}
 }
@@ -228,8 +228,8 @@ func TestEverydaySetupsAreHealthy(t *testing.T) {
 			Play(t, setup.Setup, func(w *World) {
 				setup.prepare(w, theHolder)
 				// A pair warns that it has no witness, and only the primary can hold a group with a role check.
-				if complaints := w.judgeHealth(); (len(complaints) > 0) != (setup.Hosts == 2 || setup.uses("about: role")) {
-					w.Fail("the complaints are %q", complaints)
+				if found := w.judgeHealth(); (len(found) > 0) != (setup.Hosts == 2 || setup.uses("about: role")) {
+					w.Fail("the complaints are %q", found)
 				}
 			})
 		})

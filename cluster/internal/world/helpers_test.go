@@ -230,6 +230,5 @@ func (w *World) outages(group string, since time.Time) []outage {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.observe()
-	c := w.clients[slices.IndexFunc(w.clients, func(c *client) bool { return c.group == group })]
-	return slices.DeleteFunc(slices.Clone(c.outages), func(o outage) bool { return o.to.Before(since) })
+	return slices.DeleteFunc(slices.Clone(w.clientsOf(group)[0].outages), func(o outage) bool { return o.to.Before(since) })
 }

@@ -91,6 +91,14 @@ func (h *Host) isResponsive() bool {
 	return h.runsVipd()
 }
 
+// runsVipd is isResponsive for a caller that holds the world's mu.
+func (h *Host) runsVipd() bool {
+	return h.process != nil && !h.process.stopped && !h.world.orders.removed[h.Name]
+}
+
+// isMissing reports whether the host is a member whose daemon does not run. The caller holds the world's mu.
+func (h *Host) isMissing() bool { return !h.runsVipd() && !h.world.orders.removed[h.Name] }
+
 func (h *Host) isWitness() bool {
 	return h.world.setup.Witness && h == h.world.hosts[len(h.world.hosts)-1]
 }

@@ -10,14 +10,13 @@ import (
 
 // The judge decides whether clients were served well enough. It reads nothing from inside a daemon.
 //
-//	machines, cables, services, orders --> what was possible (judge_possible.go) --+
-//	                                                                               +--> the table (this file)
-//	kernels and neighbour caches --------> what clients got (judge_clients.go) ----+
+//	judge_eligible.go   which hosts could serve a group, given the machines, cables, services and the operator's orders
+//	judge_clients.go    what clients got: holders and outages
+//	judge.go            whether that is within the table
+//	judge_status.go     whether status says the same
+//	judge_history.go    whether the history says the same
 //
-// A group is touched if its holder has at some time been unable to serve it well. Only downtime that was avoidable counts: that
-// in which some host could have held the group. An outage with a moment in which none could is a comeback.
-//
-// What vipd tells an operator is one more observation, which must agree with the first two (judge_views.go).
+// An event touches a group if its holder is no longer eligible, or loses frames. Downtime counts while some host is eligible.
 //
 // The trials in everyday_test.go cause the events, and everyday_rows_test.go says which rows they count as.
 
@@ -72,8 +71,8 @@ func downtimes(t terms) map[row]time.Duration {
 	}
 }
 
-// limit returns the sum of some rows for a group. The caller holds mu.
-func (w *World) limit(group string, rows ...row) (sum time.Duration) {
+// termsOf returns the terms of a group, which are the slowest of its `together` set. The caller holds mu.
+func (w *World) termsOf(group string) terms {
 	t := terms{lease: w.orders.longestLease, roundTrip: w.setup.WitnessRoundTrip}
 	t.probe = max(2*time.Second, time.Duration(len(w.orders.groups))*100*time.Millisecond)
 	if g := w.orders.groups[group]; g != nil {
@@ -81,10 +80,7 @@ func (w *World) limit(group string, rows ...row) (sum time.Duration) {
 			t.include(member, w.orders.checks)
 		}
 	}
-	for _, r := range rows {
-		sum += downtimes(t)[r]
-	}
-	return sum
+	return t
 }
 
 func (t *terms) include(g *state.Group, checks map[string]*state.Check) {
@@ -104,9 +100,27 @@ func (t *terms) include(g *state.Group, checks map[string]*state.Check) {
 	}
 }
 
-// judgeTotals compares the downtime and the moves since the clients have started with the events that have happened and ended.
-// Each event may cost the groups that it touches its row, and a planned move back. Other groups must not notice it.
-func (w *World) judgeTotals(events []row) (complaints []string) {
+// complaints are what the judge has found wrong.
+type complaints []string
+
+func (c *complaints) add(format string, args ...any) { *c = append(*c, fmt.Sprintf(format, args...)) }
+
+// judgeDowntime complains if a downtime exceeds the sum of some rows. The caller holds mu.
+func (w *World) judgeDowntime(c *client, downtime time.Duration, since time.Time, rows []row) (found complaints) {
+	table := downtimes(w.termsOf(c.group))
+	var limit time.Duration
+	for _, r := range rows {
+		limit += table[r]
+	}
+	if downtime > limit {
+		found.add("%s was down for %v from %d ms on, want at most %v for %q", c, downtime, since.Sub(w.began).Milliseconds(), limit, rows)
+	}
+	return found
+}
+
+// judgeTotals is for trials, whose events are known and have ended. Each may cost the groups that it touches its row, and a
+// planned move back. Other groups must not notice it.
+func (w *World) judgeTotals(events []row) (found complaints) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.observe()
@@ -117,69 +131,61 @@ func (w *World) judgeTotals(events []row) (complaints []string) {
 		}
 		moves := len(c.holders) - 1
 		if moves > 2*len(rows) { // An event may move a group away and back.
-			complaints = append(complaints, fmt.Sprintf("%s was held by %s", c, names(c.holders)))
+			found.add("%s was held by %s", c, names(c.holders))
 		}
-		for range moves / 2 { // Each way back is a planned move.
-			rows = append(rows, plannedMove)
-		}
+		rows = append(rows, slices.Repeat([]row{plannedMove}, moves/2)...)
 		var downtime time.Duration
 		for _, o := range c.outages {
 			downtime += o.avoidable
-			if o.wasHopeless {
+			if o.hadNoEligibleHost {
 				rows = append(rows, comeback)
 			}
 		}
-		if limit := w.limit(c.group, rows...); downtime > limit {
-			complaints = append(complaints, fmt.Sprintf("%s was down for %v, want at most %v for %q", c, downtime, limit, rows))
-		}
+		found = append(found, w.judgeDowntime(c, downtime, w.began, rows)...)
 	}
-	return complaints
+	return found
 }
 
-// judgeEachOutage is for scenarios, which may string many events together and move groups at will. An outage of a healthy holder
+// judgeEachOutage is for scenarios, which may string many events together and move groups at will. An outage of an untouched group
 // may last as long as a planned move, and any other as long as the given rows together.
-func (w *World) judgeEachOutage(events []row) (complaints []string) {
+func (w *World) judgeEachOutage(events []row) (found complaints) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.observe()
 	for _, c := range w.clients {
 		for _, o := range c.outages {
 			rows := []row{plannedMove}
-			if o.wasDisturbed {
+			if o.wasTouched {
 				rows = append(rows, events...)
 			}
-			if o.wasHopeless {
+			if o.hadNoEligibleHost {
 				rows = append(rows, comeback)
 			}
-			if limit := w.limit(c.group, rows...); o.avoidable > limit {
-				complaints = append(complaints, fmt.Sprintf("%s was down for %v from %d ms on, want at most %v for %q",
-					c, o.avoidable, o.from.Sub(w.began).Milliseconds(), limit, rows))
-			}
+			found = append(found, w.judgeDowntime(c, o.avoidable, o.from, rows)...)
 		}
 	}
-	return complaints
+	return found
 }
 
-// judgeFrozen is for a world that has not changed since long before a time. Since then, each group that one of the healed hosts
-// could hold must have been served, apart from one planned move. A cable that loses frames never stands still, so if its host
-// has the group, the failover that the table gives it may come at any time.
-func (w *World) judgeFrozen(since time.Time, healed []*Host) (complaints []string) {
+// judgeFrozen is for a world that has not changed since long before a time. Since then, each group for which a healed host is
+// eligible must have been served, apart from one planned move.
+func (w *World) judgeFrozen(since time.Time, healed []*Host) (found complaints) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.observe()
 	for _, c := range w.clients {
+		if !slices.ContainsFunc(healed, func(h *Host) bool { return h.isEligible(w.orders.groups[c.group]) }) {
+			continue
+		}
+		rows := []row{plannedMove}
+		if c.lossyUntil.After(since) {
+			rows = append(rows, failover) // A cable that loses frames never stands still, so that may come at any time.
+		}
 		var downtime time.Duration
 		for _, o := range c.outages {
 			downtime += max(0, o.to.Sub(latest(o.from, since)))
 		}
-		couldHold := func(h *Host) bool { return h.couldHold(w.orders.groups[c.group]) }
-		rows := []row{plannedMove}
-		if c.lossyUntil.After(since) {
-			rows = append(rows, failover)
-		}
-		if downtime > w.limit(c.group, rows...) && slices.ContainsFunc(healed, couldHold) {
-			complaints = append(complaints, fmt.Sprintf("%s was down for %v after %s had healed", c, downtime, names(healed)))
-		}
+		found = append(found, w.judgeDowntime(c, downtime, since, rows)...)
 	}
-	return complaints
+	return found
 }

@@ -16,43 +16,34 @@ type client struct {
 	group   string
 	address state.Address
 
-	holders []*Host // the hosts that have had the address, in order
-	outages []outage
-	// hadTwoHolders is set once two hosts have had the address at the same time, which the VRRP fallback permits.
-	hadTwoHolders bool
-	// disturbedAt is when the host that had the address was last unable to serve it well. It is zero if it never was.
-	disturbedAt time.Time
-	// lossyFrom and lossyUntil span the time in which the holder's cable lost frames. A client then has outages that the world
-	// does not know, because only probes send frames.
-	lossyFrom, lossyUntil time.Time
+	holders   []*Host // the hosts that have had the address, in order
+	outages   []outage
+	isDown    bool      // the last outage has not ended
+	touchedAt time.Time // when vipd last had a reason to move the address; zero if it never had
 
-	observedAt time.Time
-	isDown     bool
-	isPossible bool // some host could serve the client
+	// The history cannot be exact in these two cases.
+	hadTwoHolders         bool      // which the VRRP fallback permits
+	lossyFrom, lossyUntil time.Time // the holder's cable lost frames, which the world simulates only for probes
 }
 
 // outage is a period in which a client was not served.
 type outage struct {
 	from, to time.Time
-	// avoidable is the part of the period in which some host could have served the client.
-	avoidable time.Duration
+	// avoidable is the part of the period in which some host was eligible, and isAvoidable whether one still is.
+	avoidable   time.Duration
+	isAvoidable bool
 	// The other fields report what was the case at some moment of the period.
-	wasHopeless  bool // no host could serve the client
-	wasUnheld    bool // no host had the address
-	wasDisturbed bool // the holder was unable to serve well, or had been within the last lease
+	hadNoEligibleHost bool
+	hadNoHolder       bool
+	wasTouched        bool // then, or within the lease before
 }
 
 func (c *client) String() string { return c.group + " at " + c.address.Prefix.Addr().String() }
+func (c *client) holder() *Host  { return c.holders[len(c.holders)-1] }
 
-// isTouched reports whether anything has given vipd a reason to move a client's address, or one that has to stay apart from it.
-func (w *World) isTouched(c *client) bool {
-	apart := func(c *client) string { return w.orders.groups[c.group].Apart.Set }
-	return slices.ContainsFunc(w.clients, func(other *client) bool {
-		return !other.disturbedAt.IsZero() && (other == c || (apart(c) != "" && apart(other) == apart(c)))
-	})
+func (w *World) clientsOf(group string) []*client {
+	return slices.DeleteFunc(slices.Clone(w.clients), func(c *client) bool { return c.group != group })
 }
-
-func (c *client) holder() *Host { return c.holders[len(c.holders)-1] }
 
 // startClients gives every address a client, in place of any earlier ones. All addresses must be served.
 func (w *World) startClients() {
@@ -66,17 +57,6 @@ func (w *World) startClients() {
 		for _, address := range g.Addresses {
 			holder := w.serverOf(address.Prefix.Addr())
 			w.clients = append(w.clients, &client{group: g.Name, address: address, holders: []*Host{holder}})
-		}
-	}
-}
-
-// disturb records a reason to move a host's groups that leaves no trace in the world, such as an operator's wish.
-func (w *World) disturb(h *Host) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, c := range w.clients {
-		if c.holder() == h {
-			c.disturbedAt = time.Now()
 		}
 	}
 }
@@ -96,80 +76,80 @@ func (w *World) observe() {
 		return
 	}
 	for _, c := range w.clients {
-		c.observe(w)
+		g := w.orders.groupWith(c.group, c.address) // It is nil if the operator has removed the address.
+		c.observeHolder(w, g)
+		c.observeOutage(w, g)
 	}
 }
 
-func (c *client) observe(w *World) {
-	now := time.Now()
-	if c.isDown {
-		o := &c.outages[len(c.outages)-1]
-		o.to = now
-		if c.isPossible {
-			o.avoidable += now.Sub(c.observedAt)
-		}
+func (c *client) observeHolder(w *World, g *state.Group) {
+	now, ip, last := time.Now(), c.address.Prefix.Addr(), c.holder()
+	holder := w.serverOf(ip)
+	if holder != nil && !last.serves(ip) {
+		c.holders = append(c.holders, holder)
 	}
-	c.observedAt = now
-
-	g := c.orderedGroup(w)
-	if g == nil || c.isHolderDisturbed(w, g) {
-		c.disturbedAt = now
+	if g == nil || !last.isEligible(g) || last.lossFor(g) > noLoss || w.losesAdverts(g, last) {
+		c.touchedAt = now
 	}
-	if g != nil && c.holder().lossFor(g) > unnoticeableLoss {
+	if g != nil && last.lossFor(g) > unnoticeableLoss {
 		c.lossyFrom, c.lossyUntil = cmp.Or(c.lossyFrom, now), now
 	}
-	holder := c.followHolder(w, g)
-	wasDown := c.isDown
-	if c.isDown = g == nil || !c.isServedBy(w.network.neighbors[c.address.Prefix.Addr()], g); !c.isDown {
+	if g != nil && g.FallsBack() && slices.ContainsFunc(w.hosts, func(h *Host) bool { return h != holder && h.serves(ip) }) {
+		c.hadTwoHolders = true
+	}
+}
+
+// losesAdverts reports whether a group depends on VRRP while any host may miss its adverts, and then elects a second holder.
+func (w *World) losesAdverts(g *state.Group, holder *Host) bool {
+	isLossy := func(h *Host) bool { return h.lossFor(g) > noLoss }
+	return g.FallsBack() && slices.ContainsFunc(w.hosts, isLossy) && !holder.reachesQuorum(g, anyLoss)
+}
+
+func (c *client) observeOutage(w *World, g *state.Group) {
+	now, ip, wasDown := time.Now(), c.address.Prefix.Addr(), c.isDown
+	c.isDown = g == nil || !c.isServedBy(w.network.neighbors[ip], g)
+	if !wasDown && !c.isDown {
 		return
 	}
 	if !wasDown {
 		c.outages = append(c.outages, outage{from: now, to: now})
 	}
-	// During a pause, the operator has forbidden the other hosts to take over.
-	c.isPossible = g != nil && slices.ContainsFunc(w.hosts, func(h *Host) bool {
-		return h.couldHold(g) && (!w.orders.isPaused || h == c.holder())
-	})
 	o := &c.outages[len(c.outages)-1]
-	o.wasHopeless = o.wasHopeless || !c.isPossible
-	o.wasUnheld = o.wasUnheld || holder == nil
-	o.wasDisturbed = o.wasDisturbed || now.Sub(c.disturbedAt) < w.orders.longestLease
-}
-
-// orderedGroup returns the client's group, or nil if the operator has taken the address out of it.
-func (c *client) orderedGroup(w *World) *state.Group {
-	g := w.orders.groups[c.group]
-	if g == nil || !slices.ContainsFunc(g.Addresses, func(a state.Address) bool { return a.Prefix == c.address.Prefix }) {
-		return nil
+	if o.isAvoidable {
+		o.avoidable += now.Sub(o.to)
 	}
-	return g
-}
-
-// isHolderDisturbed reports whether the last holder is unable to serve the client well.
-func (c *client) isHolderDisturbed(w *World, g *state.Group) bool {
-	// VRRP elects a second holder if any host misses adverts.
-	losesAdverts := g.FallsBack() && slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.lossFor(g) > 0 }) &&
-		!c.holder().reachesQuorum(g, anyLoss)
-	return !c.holder().couldHold(g) || c.holder().lossFor(g) > 0 || losesAdverts
-}
-
-// followHolder records which host has the address, and returns it or nil. g may be nil.
-func (c *client) followHolder(w *World, g *state.Group) *Host {
-	ip := c.address.Prefix.Addr()
-	holder := w.serverOf(ip)
-	if holder != nil && !c.holder().serves(ip) {
-		c.holders = append(c.holders, holder)
+	o.to = now
+	if c.isDown {
+		// During a pause, the operator has forbidden the other hosts to take over.
+		mayServe := func(h *Host) bool { return h.isEligible(g) && (!w.orders.isPaused || h == c.holder()) }
+		o.isAvoidable = g != nil && slices.ContainsFunc(w.hosts, mayServe)
+		o.hadNoEligibleHost = o.hadNoEligibleHost || !o.isAvoidable
+		o.hadNoHolder = o.hadNoHolder || w.serverOf(ip) == nil
+		o.wasTouched = o.wasTouched || now.Sub(c.touchedAt) < w.orders.longestLease
 	}
-	isSecondHolder := func(h *Host) bool { return h != holder && h.serves(ip) }
-	c.hadTwoHolders = c.hadTwoHolders || (g != nil && g.FallsBack() && slices.ContainsFunc(w.hosts, isSecondHolder))
-	return holder
 }
 
 // isServedBy reports whether the client gets responses from the host in its neighbour cache.
 func (c *client) isServedBy(h *Host, g *state.Group) bool {
-	if h == nil || !h.serves(c.address.Prefix.Addr()) {
-		return false
+	return h != nil && h.serves(c.address.Prefix.Addr()) && h.ports[c.address.Interface].carriesVIPs() &&
+		h.hasServiceFor(g) && h.hasRoleFor(g) && h.hasStarted(g)
+}
+
+// touch records a reason to move a host's groups that leaves no trace in the world, such as an operator's wish.
+func (w *World) touch(h *Host) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, c := range w.clients {
+		if c.holder() == h {
+			c.touchedAt = time.Now()
+		}
 	}
-	isStarted := (g.Prepare == nil || g.Prepare.Path != "/prepare" || h.isPrepared) && (g.Service == "" || h.service.isActive)
-	return h.ports[c.address.Interface].carriesVIPs() && h.providesService(g) && isStarted
+}
+
+// isTouched reports whether vipd has had a reason to move a client's address, or one that has to stay apart from it.
+func (w *World) isTouched(c *client) bool {
+	apart := func(c *client) string { return w.orders.groups[c.group].Apart.Set }
+	return slices.ContainsFunc(w.clients, func(other *client) bool {
+		return !other.touchedAt.IsZero() && (other == c || (apart(c) != "" && apart(other) == apart(c)))
+	})
 }

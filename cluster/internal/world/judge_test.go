@@ -18,7 +18,7 @@ func TestTableIsDocumented(t *testing.T) {
 	}
 	defaults := terms{lease: state.LAN.Lease, probe: 2 * time.Second}
 	specification := everydaySetups[0].specification()
-	defaults.include(&specification.Groups[0], map[string]*state.Check{"http": &specification.Checks[0]})
+	defaults.include(&specification.Groups[0], map[string]*state.Check{localCheck: &specification.Checks[0]})
 	for r, downtime := range downtimes(defaults) {
 		_, line, _ := strings.Cut(string(design), fmt.Sprintf("\n| %s |", r))
 		line, _, _ = strings.Cut(line, "\n")
@@ -34,14 +34,14 @@ func TestJudgeNoticesAShortOutage(t *testing.T) {
 		holder := w.Holder("g1")
 		w.Hosts(holder)[0].PowerOff()
 		w.Sleep(time.Second)
-		if complaints := w.judgeTotals([]row{failover}); len(complaints) > 0 {
-			w.Fail("the judge complains too early: %q", complaints)
+		if found := w.judgeTotals([]row{failover}); len(found) > 0 {
+			w.Fail("the judge complains too early: %q", found)
 		}
 		w.fault(func() { w.network.neighbors[addressOf(0)] = nil }, "the clients forget the holder")
 		w.Sleep(time.Millisecond)
 		w.fault(func() { w.network.neighbors[addressOf(0)] = holder }, "the clients find the holder")
-		if complaints := w.judgeTotals([]row{failover}); len(complaints) != 1 {
-			w.Fail("the complaints are %q, want one", complaints)
+		if found := w.judgeTotals([]row{failover}); len(found) != 1 {
+			w.Fail("the complaints are %q, want one", found)
 		}
 	})
 }

@@ -16,8 +16,8 @@ var twoLinks = linked(withWitness(serviceNetwork, web()), serviceNetwork, manage
 
 // awaitHealth waits until the cluster is healthy in every respect.
 func (w *World) awaitHealth() {
-	if complaints := w.awaitRecovery(nil, damping); len(complaints) > 0 {
-		w.Fail("the cluster is not healthy: %q", complaints)
+	if found := w.awaitRecovery(nil, damping); len(found) > 0 {
+		w.Fail("the cluster is not healthy: %q", found)
 	}
 }
 

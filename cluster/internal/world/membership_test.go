@@ -106,7 +106,7 @@ func TestOnlyVoterIsRemoved(t *testing.T) {
 		mustCall(c, api.RoleRequest{Node: "a", Role: "learner"})
 		mustCall(c, api.RoleRequest{Node: "b", Role: "learner"})
 		mustCall(c, api.RoleRequest{Node: "b", Role: "auto"})
-		w.disturb(c)
+		w.touch(c)
 		mustCall(w.Host("a"), api.RemoveRequest{Node: "c", Force: true})
 	})
 }

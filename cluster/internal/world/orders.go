@@ -1,6 +1,7 @@
 package world
 
 import (
+	"slices"
 	"time"
 
 	"vipd/cluster/api"
@@ -69,6 +70,15 @@ func (o *orders) recordSpecification(r api.ApplyRequest) {
 	for _, c := range r.Checks {
 		o.checks[c.Name] = &c
 	}
+}
+
+// groupWith returns the named group, or nil if there is none or it does not have the address.
+func (o *orders) groupWith(name string, address state.Address) *state.Group {
+	g := o.groups[name]
+	if g == nil || !slices.ContainsFunc(g.Addresses, func(a state.Address) bool { return a.Prefix == address.Prefix }) {
+		return nil
+	}
+	return g
 }
 
 // setOf returns the groups that must share a host with g, including g.

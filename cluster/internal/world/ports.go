@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/core/state"
 	"vipd/vip"
 )
 
@@ -32,6 +33,28 @@ func (p *port) forwards() bool { return p.sends() && p.receives() }
 
 // carriesVIPs reports whether clients can exchange packets with a virtual IP behind the port.
 func (p *port) carriesVIPs() bool { return p.forwards() && p.vipsFiltered == 0 }
+
+// hasPortsFor reports whether clients reach all addresses of a group on the host. The caller holds the world's mu.
+func (h *Host) hasPortsFor(g *state.Group) bool {
+	return every(g.Addresses, func(a state.Address) bool { return h.ports[a.Interface].carriesVIPs() })
+}
+
+// lossFor returns the highest share of frames that the host loses on a network of a group's set. The caller holds the world's mu.
+func (h *Host) lossFor(g *state.Group) (loss float64) {
+	for _, member := range h.world.orders.setOf(g) {
+		for _, a := range member.Addresses {
+			loss = max(loss, h.ports[a.Interface].loss)
+		}
+	}
+	return loss
+}
+
+// carriesDatagrams reports whether two hosts exchange datagrams on a network, over cables that lose at most maxLoss. The caller
+// holds the world's mu.
+func (n *network) carriesDatagrams(name string, a, b *Host, maxLoss float64) bool {
+	isClean := a == b || max(a.ports[name].loss, b.ports[name].loss) <= maxLoss
+	return isClean && a.udpBlocked+b.udpBlocked == 0 && n.connects(name, a, b) && n.connects(name, b, a)
+}
 
 // PullCable takes the carrier from one of a host's interfaces.
 func (w *World) PullCable(h *Host, network string) (repair func()) {

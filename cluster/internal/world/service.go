@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"syscall"
 	"time"
 
@@ -18,6 +19,9 @@ import (
 
 // serviceLink is an interface that is up while the service is. Checks of it cost less than requests.
 const serviceLink = "svc0"
+
+// localCheck is the name that setups give to a check of the host's own web server.
+const localCheck = "http"
 
 var gatewayIP = netip.MustParseAddr("10.0.1.254")
 
@@ -33,6 +37,29 @@ func ServiceCheck() state.Check {
 		Name: "service", Interface: serviceLink, About: state.AboutHost,
 		Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1,
 	}
+}
+
+// hasServiceFor reports whether the host has what a group's checks test, apart from a role. A group without checks has no service.
+// The caller holds the world's mu.
+func (h *Host) hasServiceFor(g *state.Group) bool {
+	return every(g.Checks, func(use state.CheckUse) bool {
+		if h.world.orders.checks[use.Name].About == state.AboutOutside {
+			return h.uplinkDown == 0
+		}
+		return !h.serviceDown.Load()
+	})
+}
+
+// hasRoleFor reports whether the host is the primary, or the group needs none. The caller holds the world's mu.
+func (h *Host) hasRoleFor(g *state.Group) bool {
+	isAboutRole := func(use state.CheckUse) bool { return h.world.orders.checks[use.Name].About == state.AboutRole }
+	return h.world.primary == h || !slices.ContainsFunc(g.Checks, isAboutRole)
+}
+
+// hasStarted reports whether a service that runs only on the holder of a group has started. Scenarios with other scripts than the
+// world's have no such service. The caller holds the world's mu.
+func (h *Host) hasStarted(g *state.Group) bool {
+	return (g.Prepare == nil || g.Prepare.Path != "/prepare" || h.isPrepared) && (g.Service == "" || h.service.isActive)
 }
 
 // SetService breaks or repairs a host's service.

@@ -104,8 +104,8 @@ func run(t *testing.T, s Setup, scenario func(*World)) *World {
 		if w.expected == nil {
 			return
 		}
-		if complaints := w.judgeEachOutage(w.expected); len(complaints) > 0 {
-			w.Fail("%s", strings.Join(complaints, "\n"))
+		if found := w.judgeEachOutage(w.expected); len(found) > 0 {
+			w.Fail("%s", strings.Join(found, "\n"))
 		}
 	})
 }
