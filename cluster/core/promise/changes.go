@@ -1,7 +1,6 @@
 package promise
 
 import (
-	"cmp"
 	"iter"
 	"net/netip"
 	"slices"
@@ -44,14 +43,11 @@ func (j *journal[T]) after(known uint64) Changes[T] {
 	if known >= j.last {
 		return Changes[T]{}
 	}
-	news := smallest(PerDatagram+1, j.since(known), compareNumbers)
-	c := Changes[T]{Upto: j.last}
-	if len(news) > PerDatagram {
-		news = news[:PerDatagram]
-		c.Upto = news[PerDatagram-1].number
+	numbers, values := j.oldest(PerDatagram+1, known)
+	if len(values) > PerDatagram {
+		return Changes[T]{Upto: numbers[PerDatagram-1], List: values[:PerDatagram]}
 	}
-	c.List = valuesOf(news)
-	return c
+	return Changes[T]{Upto: j.last, List: values}
 }
 
 // ahead returns the changes that did not fit in the datagram next, split into further datagrams. Sending them all at once saves a
@@ -64,33 +60,36 @@ func (j *journal[T]) ahead(next Changes[T], sent *uint64) (datagrams []Changes[T
 	if len(next.List) < PerDatagram {
 		return nil
 	}
-	news := slices.SortedFunc(j.since(max(*sent, next.Upto)), compareNumbers)
-	for chunk := range slices.Chunk(news[:min(len(news), maxAhead*PerDatagram)], PerDatagram) {
-		*sent = chunk[len(chunk)-1].number
-		datagrams = append(datagrams, Changes[T]{List: valuesOf(chunk)})
+	numbers, values := j.oldest(maxAhead*PerDatagram, max(*sent, next.Upto))
+	for list := range slices.Chunk(values, PerDatagram) {
+		datagrams = append(datagrams, Changes[T]{List: list})
+	}
+	if len(numbers) > 0 {
+		*sent = numbers[len(numbers)-1]
 	}
 	return datagrams
 }
 
-func valuesOf[T any](changes []numbered[T]) (values []T) {
-	for _, c := range changes {
-		values = append(values, c.value)
-	}
-	return values
-}
-
-// since iterates over the changes after number known, in no particular order.
-func (j *journal[T]) since(known uint64) iter.Seq[numbered[T]] {
-	return func(yield func(numbered[T]) bool) {
-		for _, v := range j.values {
-			if v.number > known && !yield(v) {
-				return
-			}
+// oldest returns the first n changes after number known, in order. It sorts only the numbers, which is far faster than moving values.
+func (j *journal[T]) oldest(n int, known uint64) (numbers []uint64, values []T) {
+	for _, v := range j.values {
+		if v.number > known {
+			numbers = append(numbers, v.number)
 		}
 	}
+	if len(numbers) == 0 {
+		return nil, nil
+	}
+	slices.Sort(numbers)
+	numbers = numbers[:min(len(numbers), n)]
+	values = make([]T, len(numbers))
+	for _, v := range j.values {
+		if i, found := slices.BinarySearch(numbers, v.number); found {
+			values[i] = v.value
+		}
+	}
+	return numbers, values
 }
-
-func compareNumbers[T any](a, b numbered[T]) int { return cmp.Compare(a.number, b.number) }
 
 // smallest returns the n smallest values in ascending order. It fills a datagram from thousands of candidates far faster
 // than sorting them all would.

@@ -151,9 +151,10 @@ func (c *Client) State() ClientState {
 			ClaimsAcked: p.claimsAcked,
 		}
 	}
-	for _, claim := range slices.SortedFunc(c.claims.since(0), compareNumbers) {
-		a := c.addresses[claim.value.Address]
-		saved := AddressState{Claim: a.Claim, Change: claim.number, Waiting: !a.held && !a.removing}
+	numbers, claims := c.claims.oldest(len(c.claims.values), 0)
+	for i, claim := range claims {
+		a := c.addresses[claim.Address]
+		saved := AddressState{Claim: a.Claim, Change: numbers[i], Waiting: !a.held && !a.removing}
 		if a.held {
 			saved.Granted = uint64(a.granted)
 		}
