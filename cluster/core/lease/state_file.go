@@ -16,8 +16,8 @@ import (
 // savedState or a type inside it changes.
 const stateVersion = 4
 
-// Every change saves the whole state, and thousands of claims arrive in a hundred datagrams. Saving therefore has a budget,
-// which only a burst of changes to a large state exhausts.
+// Every change saves the whole state, and a failover waits for that. Saving therefore has a budget, from which each save is paid
+// in advance. A state that is large or changes in bursts is erased instead, and saved a little later.
 const (
 	// costPerByte is about twenty times as long as a slow machine takes to save a byte.
 	costPerByte = 2 * time.Microsecond
@@ -51,7 +51,8 @@ type stateFile struct {
 	// suspended returns the suspended time that the voter knows of. The clock's would make state from before a suspension look newer.
 	suspended func() time.Duration
 
-	paidAt   uptime.Instant // when the cost of the saves so far has been paid off
+	cost     time.Duration  // of the last save, as an estimate for the next
+	paidAt   uptime.Instant // when the cost of the saves so far, and of one that was put off, has been paid off
 	isErased bool           // the state was erased instead of saved, for lack of budget
 }
 
@@ -89,7 +90,11 @@ func (f *stateFile) load() *savedState {
 
 // saveOrErase saves a voter's state if the budget allows that. Errors are as for save.
 func (f *stateFile) saveOrErase(voter *promise.Voter) error {
-	if f.paidAt.Sub(f.clock.Now()) < maxDebt {
+	now := f.clock.Now()
+	if !f.isErased {
+		f.paidAt = max(f.paidAt, now).Add(f.cost)
+	}
+	if f.paidAt.Sub(now) < maxDebt {
 		return f.save(voter.State())
 	}
 	return f.erase()
@@ -106,7 +111,7 @@ func (f *stateFile) save(voter promise.VoterState) error {
 		LeaseID:   f.leaseID,
 		Voter:     voter,
 	})
-	f.paidAt = max(f.paidAt, f.clock.Now()).Add(time.Duration(len(data)) * costPerByte)
+	f.cost = time.Duration(len(data)) * costPerByte
 	f.isErased = false
 	return f.write(data)
 }

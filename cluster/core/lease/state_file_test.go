@@ -71,6 +71,24 @@ func TestOnlyThePredecessorsStateIsLoaded(t *testing.T) {
 	}
 }
 
+// A failover waits for the voters' saves, so only a small state is saved at once.
+func TestLargeStateIsSavedAfterAChange(t *testing.T) {
+	for addresses, isPutOff := range map[int]bool{10: false, 1000: true} {
+		store := &fakeStore{}
+		file := newTestStateFile(store)
+		clock := file.clock.(*fakeClock)
+		voter := promise.ResumeVoter("a", clock.Now(), voterState(addresses))
+		clustertest.Check(t, file.saveOrErase(voter))
+		clock.advance(time.Minute)
+
+		clustertest.Check(t, file.saveOrErase(voter))
+		clustertest.Diff(t, fmt.Sprint("erased with ", addresses, " addresses"), isPutOff, len(store.data) == 0)
+		clock.advance(time.Second)
+		clustertest.Check(t, file.saveOrErase(voter))
+		clustertest.Diff(t, "erased a second later", false, len(store.data) == 0)
+	}
+}
+
 // A voter saves its state before it sends a grant, so this time is part of every failover.
 func BenchmarkSaveState(b *testing.B) {
 	for _, addresses := range []int{1, 1000} {
