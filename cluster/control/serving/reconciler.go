@@ -26,7 +26,7 @@ const (
 	flushWindow = 100 * time.Millisecond
 	flushPause  = 20 * time.Millisecond
 
-	// A step waits for at most maxBatchTime while grants are arriving, and checks every batchPoll.
+	// A step waits for at most maxBatchTime while grants are arriving, and checks at least every batchPoll.
 	batchPoll    = 2 * time.Millisecond
 	maxBatchTime = 500 * time.Millisecond
 )
@@ -135,7 +135,8 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			}
 			r.opts.Routers.HostChanged()
 			r.HostChanged.Notify()
-			r.opts.StatusChanged.Notify()
+			// The same change may be about to fail a check, whose report must not wait for the reporter to rest after this one.
+			r.opts.StatusChanged.NotifyLater()
 		}
 	}
 }
@@ -287,11 +288,13 @@ func (r *Reconciler) announceAgain(served []state.Holding) {
 // awaitGrants waits while a voter has more grants for this node. They arrive one datagram per round trip, and a step for
 // each would delay the next.
 func (r *Reconciler) awaitGrants(ctx context.Context) (hasWaited bool) {
-	for range maxBatchTime / batchPoll {
-		if !r.opts.Lease.Status().AwaitsGrants || !loop.Sleep(ctx, batchPoll) {
-			break
+	for began := time.Now(); r.opts.Lease.Status().AwaitsGrants && time.Since(began) < maxBatchTime; hasWaited = true {
+		select {
+		case <-r.wake: // The step that follows covers every other cause.
+		case <-time.After(batchPoll):
+		case <-ctx.Done():
+			return hasWaited
 		}
-		hasWaited = true
 	}
 	return hasWaited
 }
