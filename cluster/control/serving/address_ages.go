@@ -1,12 +1,17 @@
 package serving
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"vipd/cluster/core/state"
 	"vipd/cluster/uptime"
 )
+
+// regroupTimeout is how long the new holder of an address waits for the former one to learn that the address has changed groups.
+const regroupTimeout = time.Second
 
 // addressAges follows the addresses of the specification as they are added and removed.
 type addressAges struct {
@@ -16,8 +21,10 @@ type addressAges struct {
 	since map[state.Address]uptime.Instant
 	// removed has the addresses that have left the specification and may still be granted.
 	removed map[state.Address]bool
+	// regroupedAt has the addresses that have recently passed from one group to another, while the first still exists.
+	regroupedAt map[netip.Addr]uptime.Instant
 
-	specIndex uint64
+	specified *state.State   // the first view with the current specification
 	unplaced  []*state.Group // groups that have never had a holder
 }
 
@@ -36,9 +43,31 @@ func (a *addressAges) update(view *state.State, now uptime.Instant) {
 	}
 	a.unplaced = unplaced
 
-	if a.since == nil || view.SpecIndex != a.specIndex {
+	maps.DeleteFunc(a.regroupedAt, func(_ netip.Addr, at uptime.Instant) bool { return now.Sub(at) > regroupTimeout })
+	if a.specified == nil || view.SpecIndex != a.specified.SpecIndex {
+		a.findRegrouped(view, now)
 		a.readSpecification(view, now)
 	}
+}
+
+// findRegrouped compares a new specification with the previous one.
+func (a *addressAges) findRegrouped(view *state.State, now uptime.Instant) {
+	if a.specified == nil {
+		a.regroupedAt = map[netip.Addr]uptime.Instant{}
+		return
+	}
+	for ip, groups := range view.Catalog().ByAddress {
+		former := a.specified.GroupOf(ip)
+		isFormer := func(g *state.Group) bool { return g.Name == former.Name }
+		if former != nil && view.Groups[former.Name] != nil && !slices.ContainsFunc(groups, isFormer) {
+			a.regroupedAt[ip] = now
+		}
+	}
+}
+
+func (a *addressAges) isRegrouped(address state.Address) bool {
+	_, found := a.regroupedAt[address.Prefix.Addr()]
+	return found
 }
 
 func (a *addressAges) readSpecification(view *state.State, now uptime.Instant) {
@@ -66,7 +95,7 @@ func (a *addressAges) readSpecification(view *state.State, now uptime.Instant) {
 		}
 	}
 	a.since = current
-	a.specIndex = view.SpecIndex
+	a.specified = view
 }
 
 func containsSorted(sorted []netip.Addr, ip netip.Addr) bool {

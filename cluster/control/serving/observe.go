@@ -2,6 +2,7 @@ package serving
 
 import (
 	"slices"
+	"sync"
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
@@ -38,6 +39,7 @@ func (r *Reconciler) observe(cluster health.Cluster) observation {
 	if o.mayHoldGroups() {
 		o.fitness = cluster.HealthFor(cluster.Self, o.groups)
 	}
+	o.hasOutdatedHolder = sync.OnceValue(func() bool { return hasOutdatedHolder(cluster) })
 	o.hasFitSuccessor = fitSuccessors(cluster, o.groups)
 	// Looking up an interface that is not monitored yet is slow, so each is looked up once.
 	for _, g := range o.groups {
@@ -71,6 +73,16 @@ func fitSuccessors(cluster health.Cluster, groups map[string]*state.Group) func(
 func heldElsewhere(cluster health.Cluster, group string, after uptime.Instant) bool {
 	for node, report := range cluster.Reports() {
 		if node != cluster.Self && report.Holds[group] != 0 && cluster.ReportedAt(node).After(after) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasOutdatedHolder reports whether a running peer holds groups, and has not acted on the current specification.
+func hasOutdatedHolder(cluster health.Cluster) bool {
+	for node, report := range cluster.Current() {
+		if node != cluster.Self && len(report.Holds) > 0 && report.SpecIndex < cluster.State.SpecIndex {
 			return true
 		}
 	}

@@ -56,6 +56,8 @@ type observation struct {
 
 	// guardedByAll reports whether all live members guard the addresses of the specification with this index.
 	guardedByAll func(specIndex uint64) bool
+	// hasOutdatedHolder reports whether a peer holds groups by an earlier specification.
+	hasOutdatedHolder func() bool
 }
 
 // mayHoldGroups reports whether the node takes part in holding groups at all.
@@ -134,6 +136,9 @@ type plan struct {
 	allocation state.Allocation
 	// leaving has the groups that the node should hand over in an orderly way.
 	leaving map[string]bool
+	// inTransit has the groups of other nodes of which this one has only addresses that have just changed groups. It serves those
+	// until their holder claims them, but does not hold the groups.
+	inTransit map[string]bool
 	// provisional reports that the plan will change with time alone, so another step has to follow soon.
 	provisional bool
 }
@@ -196,7 +201,7 @@ type partialGrant struct {
 }
 
 func (p *planner) plan(o observation) plan {
-	result := plan{leaving: map[string]bool{}}
+	result := plan{leaving: map[string]bool{}, inTransit: map[string]bool{}}
 	p.ages.update(o.view, o.now)
 	p.claimGroups(o, &result)
 	p.claimRemovedAddresses(o, &result)
@@ -252,6 +257,11 @@ func (p *planner) claimGroups(o observation, result *plan) {
 			if comesAfterOthers && p.holderMayNotHaveClaimed(o, name, address) {
 				want.Rank = lease.Leave
 				result.provisional = result.provisional || !o.leaseAcquiredAt.After(o.now)
+			}
+			if rank == lease.Chosen && p.ages.isRegrouped(address) && o.hasOutdatedHolder() {
+				// That holder would take this claim for a move of the address's former group, and give up all of it.
+				want.Rank = lease.Leave
+				result.provisional = true
 			}
 			result.claims = append(result.claims, claim{Want: want, group: name})
 		}
@@ -371,7 +381,13 @@ func (p *planner) allocate(o observation, result *plan) {
 	allowed, _ = withoutAddresses(allowed, o.onDeadLink)
 	allowed, withholding := withoutAddresses(allowed, func(a state.Address) bool { return o.withheld[a.Prefix.Addr()] })
 	result.allocation.Allowed = allowed
-	result.provisional = result.provisional || withholding
+	isOwn := func(a state.Address) bool { return !p.ages.isRegrouped(a) }
+	for _, h := range allowed {
+		if o.view.Assignments[h.Group].Holder != o.node && !slices.ContainsFunc(h.Addresses, isOwn) {
+			result.inTransit[h.Group] = true
+		}
+	}
+	result.provisional = result.provisional || withholding || len(result.inTransit) > 0
 }
 
 // fallbackAllocation returns the groups that the node may hold without a lease.

@@ -251,7 +251,8 @@ func (r *Reconciler) step() (settled bool) {
 		SpecIndex: view.SpecIndex, WithoutLease: o.fallback != nil, Stopping: o.stopping,
 		Handovers: r.allHandovers(unitHandovers), LastHolders: r.lastHolders, takings: maps.Clone(r.handovers.takings),
 	}
-	r.publish(active, actions.serve, update)
+	held := slices.DeleteFunc(slices.Clone(actions.serve), func(h state.Holding) bool { return p.inTransit[h.Group] })
+	r.publish(active, held, update)
 	r.opts.Routers.FinishStopped(cluster)
 	r.announceAgain(actions.serve)
 	return update.Complete && !p.provisional && len(o.suspended) == 0

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -195,6 +196,51 @@ func TestAddressPassesToAnotherGroup(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A holder that learns of the change last must not take the claim to one of its former addresses for a move of its whole group.
+func TestOtherAddressesStayWhenOnePassesToAnotherGroup(t *testing.T) {
+	for _, release := range []*state.Hook{nil, {Path: "/release", Timeout: time.Second}} {
+		for lagging := range 2 {
+			t.Run(fmt.Sprint("release script ", release != nil, ", lagging host ", lagging), func(t *testing.T) {
+				Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
+					w.judgeOnlySafety() // The judge expects each address in its own group.
+					groups := groupsOf(w.setup)
+					for i := range groups {
+						extra := state.Address{Prefix: prefix(10 + i), Interface: serviceNetwork}
+						groups[i].Addresses = append(groups[i].Addresses, extra)
+						groups[i].Release = release
+					}
+					w.apply(w.hosts[0], groups...)
+					for i, g := range groups {
+						mustCall(w.hosts[0], api.MoveRequest{Group: g.Name, Node: w.hosts[i].Name})
+					}
+					w.Sleep(5 * time.Second)
+
+					w.hosts[lagging].SlowDisk(100 * time.Millisecond)
+					since := time.Now()
+					first, second := slices.Clone(groups[0].Addresses), slices.Clone(groups[1].Addresses)
+					first[1], second[1] = second[1], first[1]
+					groups[0].Addresses, groups[1].Addresses = first, second
+					w.apply(w.hosts[0], groups...)
+					w.Sleep(5 * time.Second)
+					for i, g := range groups {
+						if outages := w.outages(g.Name, since); len(outages) > 0 {
+							w.Fail("the first address of %s was down: %+v", g.Name, outages)
+						}
+						if holder := w.holder(g.Addresses[1].Prefix.Addr()); holder != w.hosts[i] {
+							w.Fail("the new address of %s is not on %s", g.Name, w.hosts[i].Name)
+						}
+					}
+					for _, e := range eventsAt(w.hosts[0], since) {
+						if e.Kind == state.EventHolder {
+							w.Fail("the history has a move: %+v", e)
+						}
+					}
+				})
+			})
+		}
 	}
 }
 
