@@ -65,6 +65,8 @@ func TestAmbiguousFilesNameTheCause(t *testing.T) {
 		{"eth0", "eth0\x1a", "f:3: the line contains a control character (U+001A)"},
 		{"eth0", "e\x00t\x00", "f:3: the line contains a zero byte"},
 		{"- name", "\u2013 name", "f:2: the line begins with U+2013"},
+		{`"0111"`, "\u201c0111\u201d", "auth_pass: the value begins with a typographic quote, U+201C"},
+		{"guard: arp", "prepare: {path: /x, args: [\u2018a b\u2019]}", "the value begins with a typographic quote, U+2018"},
 		{"guard", "\u2060guard", "the line contains an invisible character (U+2060)"},
 		{"guard: ", "guard:\u00a0", "f:8: the line contains a no-break space"},
 		{`"0111"`, "\"f\xfcr\"", "auth_pass: this is not UTF-8 text"},

@@ -16,12 +16,12 @@ import (
 
 var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
 
-// checkCharacters reports the characters of a scalar that the user cannot have meant. Quotes permit invisible ones.
+// checkCharacters reports the characters of a scalar that the user cannot have meant. Quotes permit invisible and typographic ones.
 func checkCharacters(n *yaml.Node) error {
 	if n.Style != 0 {
 		return checkDecoded(n.Value)
 	}
-	return cmp.Or(checkDecoded(n.Value), checkVisible(n.Value))
+	return cmp.Or(checkDecoded(n.Value), checkVisible(n.Value), checkQuote(n.Value))
 }
 
 // setScalar reads n into a string, a bool or an integer.

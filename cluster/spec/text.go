@@ -64,6 +64,14 @@ func checkDash(line string) error {
 	return nil
 }
 
+// checkQuote returns a Problem if a value begins with a typographic quote, which YAML takes for a part of the value.
+func checkQuote(value string) error {
+	if c, _ := utf8.DecodeRuneInString(value); c > unicode.MaxASCII && unicode.Is(unicode.Quotation_Mark, c) {
+		return Problem{Text: fmt.Sprintf("the value begins with a typographic quote, %#U", c), Remedy: "write a plain `\"`"}
+	}
+	return nil
+}
+
 // checkDecoded returns a Problem if [DecodeText] has replaced a part of a text.
 func checkDecoded(text string) error {
 	if strings.ContainsRune(text, unicode.ReplacementChar) {
