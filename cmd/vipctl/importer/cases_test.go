@@ -187,6 +187,8 @@ var keepalivedCases = []struct {
 		[]string{"!150}", "!advert_int: 2s",
 			"/a:7: warning: the line contains a non-ASCII space or an invisible character, probably pasted " +
 				"from a web page; retype it"}},
+	{"password that is cut inside a character", withInstance("authentication {\nauth_type PASS\nauth_pass 1пароль\n}"),
+		[]string{"auth_pass: 1пар", "shorten auth_pass to its first 4 characters on all keepalived peers"}},
 	{"unclosed quote", withInstance("\"\nvirtual_ipaddress {\n\"192.0.2.11\n}"),
 		[]string{"/a:7: warning: \": keepalived ignores this line because of an unclosed quote", "!- 192.0.2.11"}},
 	{"typographic quotes", "vrrp_script chk {\nscript “/etc/vipd/scripts/chk”\n}\n" + withInstance(""),

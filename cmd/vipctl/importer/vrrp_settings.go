@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"vipd/vrrp"
 )
@@ -76,7 +77,7 @@ func (r *reader) authType(d *directive) {
 func (r *reader) authPass(d *directive) {
 	pass := r.value(d)
 	if len(pass) > vrrp.MaxPassword {
-		d.setVerdict(Kept, "truncated to %d characters, as in keepalived", vrrp.MaxPassword)
+		d.setVerdict(Kept, "truncated to %d bytes, as in keepalived", vrrp.MaxPassword)
 		pass = pass[:vrrp.MaxPassword]
 	}
 	r.instance.group.VRRP.AuthPass = pass
@@ -99,6 +100,11 @@ func (in *instance) finishAuthentication() {
 			"authentication", "auth_type", "auth_pass")
 		in.requires(in.byKeyword["auth_type"],
 			"remove `authentication` on all keepalived peers: vipd does not support AH")
+	case !utf8.ValidString(v.AuthPass):
+		v.AuthPass = strings.ToValidUTF8(v.AuthPass, "")
+		in.requires(in.byKeyword["auth_pass"], "shorten auth_pass to its first %d characters on all keepalived peers: "+
+			"they cut the next one in two, and vipd's password has to be text", utf8.RuneCountInString(v.AuthPass))
+		return
 	default:
 		return
 	}
