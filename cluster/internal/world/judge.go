@@ -13,12 +13,14 @@ import (
 //	judge_eligible.go   which hosts could serve a group, given the machines, cables, services and the operator's orders
 //	judge_clients.go    what clients got: holders and outages
 //	judge.go            whether that is within the table
-//	judge_status.go     whether status says the same
+//	judge_status.go     whether status says the same, and whether a repaired cluster is healthy
 //	judge_history.go    whether the history says the same
 //
-// An event touches a group if its holder is no longer eligible, or loses frames. Downtime counts while some host is eligible.
+// Downtime counts while some host is eligible. A group is touched once vipd has a reason to move it, or a group that must stay apart
+// from it: the holder is no longer eligible, frames or adverts are lost, or the operator wants a move.
 //
-// The trials in everyday_test.go cause the events, and everyday_rows_test.go says which rows they count as.
+// Each kind of test has a verdict. The trials in everyday_test.go play one or two known events, whose rows are in
+// everyday_rows_test.go, and end with judgeTotals. Chaos ends with judgeFrozen, and any other scenario with judgeEachOutage.
 
 // A row of the table is a kind of event.
 type row string
@@ -130,10 +132,11 @@ func (w *World) judgeTotals(events []row) (found complaints) {
 			rows = slices.DeleteFunc(slices.Clone(events), func(r row) bool { return r == harmless })
 		}
 		moves := len(c.holders) - 1
-		if moves > 2*len(rows) { // An event may move a group away and back.
+		maxMoves, movesBack := 2*len(rows), moves/2
+		if moves > maxMoves {
 			found.add("%s was held by %s", c, names(c.holders))
 		}
-		rows = append(rows, slices.Repeat([]row{plannedMove}, moves/2)...)
+		rows = append(rows, slices.Repeat([]row{plannedMove}, movesBack)...)
 		var downtime time.Duration
 		for _, o := range c.outages {
 			downtime += o.avoidable
@@ -147,7 +150,7 @@ func (w *World) judgeTotals(events []row) (found complaints) {
 }
 
 // judgeEachOutage is for scenarios, which may string many events together and move groups at will. An outage of an untouched group
-// may last as long as a planned move, and any other as long as the given rows together.
+// may last as long as a planned move, and any other for the given rows longer.
 func (w *World) judgeEachOutage(events []row) (found complaints) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -29,9 +29,9 @@ type client struct {
 // outage is a period in which a client was not served.
 type outage struct {
 	from, to time.Time
-	// avoidable is the part of the period in which some host was eligible, and isAvoidable whether one still is.
-	avoidable   time.Duration
-	isAvoidable bool
+	// avoidable is the part of the period in which some host was eligible.
+	avoidable          time.Duration
+	hasEligibleHostNow bool
 	// The other fields report what was the case at some moment of the period.
 	hadNoEligibleHost bool
 	hadNoHolder       bool
@@ -115,15 +115,15 @@ func (c *client) observeOutage(w *World, g *state.Group) {
 		c.outages = append(c.outages, outage{from: now, to: now})
 	}
 	o := &c.outages[len(c.outages)-1]
-	if o.isAvoidable {
+	if o.hasEligibleHostNow {
 		o.avoidable += now.Sub(o.to)
 	}
 	o.to = now
 	if c.isDown {
 		// During a pause, the operator has forbidden the other hosts to take over.
 		mayServe := func(h *Host) bool { return h.isEligible(g) && (!w.orders.isPaused || h == c.holder()) }
-		o.isAvoidable = g != nil && slices.ContainsFunc(w.hosts, mayServe)
-		o.hadNoEligibleHost = o.hadNoEligibleHost || !o.isAvoidable
+		o.hasEligibleHostNow = g != nil && slices.ContainsFunc(w.hosts, mayServe)
+		o.hadNoEligibleHost = o.hadNoEligibleHost || !o.hasEligibleHostNow
 		o.hadNoHolder = o.hadNoHolder || w.serverOf(ip) == nil
 		o.wasTouched = o.wasTouched || now.Sub(c.touchedAt) < w.orders.longestLease
 	}

@@ -23,8 +23,8 @@ func (h *Host) isEligible(g *state.Group) bool {
 		(g.FallsBack() || h.reachesQuorum(g, noLoss))
 }
 
-// isStandby reports whether the host might take a group over, even if it has a bad cable or has yet to become the primary.
-func (h *Host) isStandby(g *state.Group) bool {
+// mightTakeOver reports whether the host might take a group over, even if it has a bad cable or has yet to become the primary.
+func (h *Host) mightTakeOver(g *state.Group) bool {
 	return h.isWorking(g) && (g.FallsBack() || h.reachesQuorum(g, anyLoss))
 }
 
@@ -35,8 +35,8 @@ func (h *Host) isWorking(g *state.Group) bool {
 	return isAllowed && h.runsVipd() && every(orders.setOf(g), h.hasPortsFor) && every(orders.setOf(g), h.hasServiceFor)
 }
 
-// reachesQuorum reports whether the host exchanges datagrams with a majority of the members. Such a majority contains one of the
-// voters, whichever those are by default. Cables that lose more than maxLoss do not count.
+// reachesQuorum reports whether the host exchanges datagrams with a majority of the members. That includes a majority of the
+// default voters. Cables that lose more than maxLoss do not count.
 func (h *Host) reachesQuorum(g *state.Group, maxLoss float64) bool {
 	w := h.world
 	members, reached := 0, 0

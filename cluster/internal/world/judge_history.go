@@ -53,8 +53,8 @@ func (c *client) inventedOutages(history overview.GroupHistory) (found complaint
 				hasHappened = true
 			}
 		}
-		isLoss := r.To.After(c.lossyFrom) && r.From.Before(c.lossyUntil) && r.Duration() < c.lossyUntil.Sub(c.lossyFrom)
-		if !isLoss && (!hasHappened || r.Duration() > actual+historyResolution) {
+		isDueToLostFrames := r.To.After(c.lossyFrom) && r.From.Before(c.lossyUntil) && r.Duration() < c.lossyUntil.Sub(c.lossyFrom)
+		if !isDueToLostFrames && (!hasHappened || r.Duration() > actual+historyResolution) {
 			found.add("%s was down for %v, but the history has %v", c, actual, r.Duration())
 		}
 	}
@@ -71,7 +71,7 @@ func (c *client) omittedOutages(history overview.GroupHistory) (found complaints
 	}
 	for _, r := range history.Outages {
 		if r.StartUnknown {
-			return nil
+			return nil // The history admits that it does not know the total.
 		}
 		recorded += r.Duration()
 	}

@@ -52,7 +52,7 @@ func (w *World) unnamedCauses(status api.Status) (causes []string) {
 			continue
 		}
 		if node.Drained != w.orders.drained[h.Name] {
-			causes = append(causes, h.Name+" is drained")
+			causes = append(causes, fmt.Sprintf("the drain of %s is on: %t", h.Name, !node.Drained))
 		}
 		if at := w.Host(status.Node); at.isWitness() && !w.network.connects(w.setup.clusterNetwork(), h, at) {
 			if !conditions.Has(condition.UDPBlocked, at.Name) { // The host's reports do not arrive, so that is all there is to say.
@@ -83,11 +83,14 @@ func (w *World) contradiction(g api.GroupStatus, status api.Status) string {
 	}
 	c, ordered := clients[0], w.orders.groups[g.Name]
 	isServed := !slices.ContainsFunc(clients, func(c *client) bool { return c.isDown })
-	// A broken service or a filter for the VIP can only show on a host that has held the group.
-	standbys := slices.DeleteFunc(w.Hosts(c.holder()), func(h *Host) bool {
-		isUntried := !slices.Contains(c.holders, h) && h.runsVipd() && (h.filtersVIPs() || h.serviceDown.Load())
-		return !h.isStandby(ordered) && !isUntried
-	})
+	var standbys []*Host
+	for _, h := range w.Hosts(c.holder()) {
+		// A broken service or a filter for the VIP can only show on a host that has held the group.
+		hasHiddenFault := !slices.Contains(c.holders, h) && h.runsVipd() && (h.filtersVIPs() || h.serviceDown.Load())
+		if h.mightTakeOver(ordered) || hasHiddenFault {
+			standbys = append(standbys, h)
+		}
+	}
 	claimsTolerance := status.FaultTolerance != nil && status.FaultTolerance.Nodes > 0
 	switch {
 	case !isServed && (g.State == api.GroupServing || status.Health == api.OK || claimsTolerance):
