@@ -187,8 +187,6 @@ var keepalivedCases = []struct {
 		[]string{"!150}", "!advert_int: 2s",
 			"/a:7: warning: the line contains a non-ASCII space or an invisible character, probably pasted " +
 				"from a web page; retype it"}},
-	{"password that is cut inside a character", withInstance("authentication {\nauth_type PASS\nauth_pass 1пароль\n}"),
-		[]string{"auth_pass: 1пар", "shorten auth_pass to its first 4 characters on all keepalived peers"}},
 	{"unclosed quote", withInstance("\"\nvirtual_ipaddress {\n\"192.0.2.11\n}"),
 		[]string{"/a:7: warning: \": keepalived ignores this line because of an unclosed quote", "!- 192.0.2.11"}},
 	{"typographic quotes", "vrrp_script chk {\nscript “/etc/vipd/scripts/chk”\n}\n" + withInstance(""),
@@ -261,6 +259,8 @@ func TestUnsupportedChecks(t *testing.T) {
 func TestDraftsWaitForPeers(t *testing.T) {
 	for _, tt := range []struct{ name, text, reason string }{
 		{"AH", withInstance("authentication {\nauth_type AH\nauth_pass a\n}"), "remove `authentication`"},
+		{"a password that is cut inside a character", withInstance("authentication {\nauth_type PASS\nauth_pass 1пароль\n}"),
+			"shorten auth_pass to its first 4 characters"},
 		{"signed adverts", withInstance("auth_hmac {\nkey 1 hex:00\nactive_key 1\n}"), "auth_hmac"},
 		{"duplicate address", strings.Replace(withInstance(""), "192.0.2.10/24\n",
 			"192.0.2.10/24\n192.0.2.10/24 label eth0:1\n", 1), "remove this line"},

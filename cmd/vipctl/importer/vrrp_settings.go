@@ -101,10 +101,9 @@ func (in *instance) finishAuthentication() {
 		in.requires(in.byKeyword["auth_type"],
 			"remove `authentication` on all keepalived peers: vipd does not support AH")
 	case !utf8.ValidString(v.AuthPass):
-		v.AuthPass = strings.ToValidUTF8(v.AuthPass, "")
-		in.requires(in.byKeyword["auth_pass"], "shorten auth_pass to its first %d characters on all keepalived peers: "+
-			"they cut the next one in two, and vipd's password has to be text", utf8.RuneCountInString(v.AuthPass))
-		return
+		in.decide(Unsupported, "keepalived cuts this password inside a character, and vipd's has to be text", "auth_pass")
+		in.requires(in.byKeyword["auth_pass"], "shorten auth_pass to its first %d characters on all keepalived peers, and import again",
+			utf8.RuneCountInString(strings.ToValidUTF8(v.AuthPass, "")))
 	default:
 		return
 	}
