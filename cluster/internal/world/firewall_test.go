@@ -20,10 +20,14 @@ func giveBothGroupsToOneHost(w *World) (leader, holder *Host) {
 // host wait for the reload, in a transaction that will find the fence gone. reloaded is closed at the end of the reload.
 func stallHandover(w *World, d time.Duration) (holder *Host, reloaded <-chan struct{}) {
 	leader, holder := giveBothGroupsToOneHost(w)
+	return holder, moveDuringReload(w, leader, holder, d)
+}
+
+func moveDuringReload(w *World, leader, holder *Host, d time.Duration) (reloaded <-chan struct{}) {
 	reloaded = w.inBackground(func() { holder.ReloadFirewall(d) })
 	w.inBackground(func() { try(leader, api.MoveRequest{Group: "g2", Node: leader.Name}) })
 	w.Sleep(100 * time.Millisecond)
-	return holder, reloaded
+	return reloaded
 }
 
 // A holder loses its lease while it waits for a firewall reload. Afterwards it must not re-add the addresses that it wanted
@@ -56,7 +60,11 @@ func TestStalledHandoverInterruptsNoGroup(t *testing.T) {
 func TestQuorumReturnsDuringAFirewallReload(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
 		w.judgeOnlySafety()
-		holder, reloaded := stallHandover(w, 8*time.Second)
+		leader, holder := giveBothGroupsToOneHost(w)
+		groups := groupsOf(w.setup)
+		groups[0].Nodes = []string{holder.Name} // Otherwise a host that regains its lease sooner may take g1, and end the outage.
+		w.apply(leader, groups...)
+		reloaded := moveDuringReload(w, leader, holder, 8*time.Second)
 		repairHolder := w.Isolate(holder)
 		repairOther := w.Isolate(w.Hosts(holder)[0])
 		w.Sleep(grantExpiry)
