@@ -44,6 +44,7 @@ type cloud struct {
 	doneAt   time.Time
 	requests int // the moves that it has accepted
 	refuse   int // number of requests to reject with 429
+	endsIn   int // number of requests after which the move ends early, if positive
 }
 
 func newCloud(t *testing.T, provider func(*cloud)) *cloud {
@@ -64,6 +65,9 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.at, c.pending = c.pending, ""
 	}
 	c.ServeMux.ServeHTTP(w, r)
+	if c.endsIn--; c.endsIn == 0 {
+		c.at, c.pending = c.pending, ""
+	}
 }
 
 // move begins to reroute the address. The caller holds mu.
@@ -194,6 +198,27 @@ func TestScripts(t *testing.T) {
 			server.Close()
 			run("check", "onnect", 2)
 		})
+	}
+}
+
+// vipd takes "elsewhere" after "in progress" for a move that has failed. OVHcloud's script needs several requests to tell them apart.
+func TestMoveEndsDuringACheck(t *testing.T) {
+	need.Tools(t, "curl")
+	for _, block := range []string{ip + "/32", "192.0.2.96/28"} {
+		fake := newCloud(t, ovh(block))
+		fake.takes = time.Hour
+		server := httptest.NewServer(fake)
+		defer server.Close()
+		for requests, hasEnded := 1, true; hasEnded; requests++ {
+			fake.locked(func() {
+				fake.at, fake.endsIn = there, requests
+				fake.move(here)
+			})
+			if exit, output := fake.script(server.URL, ovhSettings+here, "ovh", "check"); exit != 0 && exit != script.ExitInProgress {
+				t.Errorf("%s, ending after %d requests: exit status %d: %s", block, requests, exit, output)
+			}
+			fake.locked(func() { hasEnded = !fake.isMoving() })
+		}
 	}
 }
 
