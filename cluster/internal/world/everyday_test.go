@@ -167,6 +167,7 @@ func (tr trial) run(w *World) {
 	// Two events can leave the cluster without a leader, who has to declare failures and to record moves.
 	isSingle := len(tr.strikes) == 1
 	if isSingle {
+		w.awaitStandstill()
 		w.complain(tr, w.judgeStatus())
 	}
 	for i, end := range slices.Backward(ends) {
@@ -209,6 +210,21 @@ func (s everydaySetup) prepare(w *World, first victim) map[victim]*Host {
 		victims[lastNode] = last[len(last)-1]
 	}
 	return victims
+}
+
+// awaitStandstill prolongs an event until the last outage has been over for statusDelay, because a bad cable can move a group at any
+// time. It gives up on outages that keep coming.
+func (w *World) awaitStandstill() {
+	isRecent := func(o outage) bool { return time.Since(o.to) < statusDelay }
+	hasJustRecovered := func(c *client) bool { return !c.isDown && slices.ContainsFunc(c.outages, isRecent) }
+	for deadline := time.Now().Add(2 * statusDelay); time.Now().Before(deadline); w.Sleep(time.Second) {
+		w.mu.Lock()
+		isStill := !slices.ContainsFunc(w.clients, hasJustRecovered)
+		w.mu.Unlock()
+		if isStill {
+			return
+		}
+	}
 }
 
 // awaitRecovery waits until the cluster is as healthy as it was at rest. It returns what is still wrong if that takes too long.

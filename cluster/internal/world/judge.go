@@ -19,8 +19,8 @@ import (
 // Downtime counts while some host is eligible. A group is touched once vipd has a reason to move it, or a group that must stay apart
 // from it: the holder is no longer eligible, frames or adverts are lost, or the operator wants a move.
 //
-// Each kind of test has a verdict. The trials in everyday_test.go play one or two known events, whose rows are in
-// everyday_rows_test.go, and end with judgeTotals. Chaos ends with judgeFrozen, and any other scenario with judgeEachOutage.
+// A test ends with one of three functions. judgeTotals is for the trials in everyday_test.go, which play one or two known events
+// whose rows are in everyday_rows_test.go. judgeFrozen is for chaos, and judgeEachOutage for any other scenario.
 
 // A row of the table is a kind of event.
 type row string
