@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 
 	"github.com/google/nftables"
@@ -22,6 +23,9 @@ type packet struct {
 	isReply    bool   // it comes from the port of a connection's server
 	isReset    bool   // it belongs to an established connection, but has no socket
 	sourcePort uint16 // 0: unknown, as for port
+
+	own, peer netip.Addr // the addresses of the two ends, if the peer is known
+	perPeer   []packet   // if it is not, the same packet for each peer
 }
 
 // checkFirewall evaluates the nftables ruleset, which includes the rules of iptables-nft, to see whether it drops
@@ -56,16 +60,21 @@ func droppedPackets(conn *nftables.Conn, packets []packet) (found []Finding) {
 		isOutput := *c.Hooknum == *nftables.ChainHookOutput
 		table := rulesetOf(conn, c.Table, chains)
 		for _, p := range packets {
-			if p.isOutgoing != isOutput || !familyMatches(c.Table.Family, p.ipv6) || !table.drops(c, p) {
-				continue
+			if p.isOutgoing == isOutput && familyMatches(c.Table.Family, p.ipv6) {
+				found = append(found, table.findDrops(c, p)...)
 			}
-			found = append(found, Finding{
-				Severity: Problem,
-				About:    "firewall",
-				Text:     nameOf(c) + " drops " + p.what,
-				Remedy:   p.allowCommand(c, table),
-			})
 		}
+	}
+	return found
+}
+
+// findDrops returns one finding if a chain drops a packet whatever the peer, and otherwise one for each peer that it shuts out.
+func (r ruleset) findDrops(c *nftables.Chain, p packet) (found []Finding) {
+	if r.drops(c, p) {
+		return []Finding{{Severity: Problem, About: "firewall", Text: nameOf(c) + " drops " + p.what, Remedy: p.allowCommand(c, r)}}
+	}
+	for _, one := range p.perPeer {
+		found = append(found, r.findDrops(c, one)...)
 	}
 	return found
 }
@@ -79,6 +88,7 @@ func (h Host) packets() []packet {
 	const protocolVRRP = 112
 	var all []packet
 	gossip, cluster := uint16(h.File.GossipPort), uint16(h.File.ClusterPort)
+	ends := h.peerEnds()
 	for _, listen := range h.File.Listen {
 		var at string
 		if len(h.File.Listen) > 1 {
@@ -88,8 +98,9 @@ func (h Host) packets() []packet {
 		add := func(p packet, what string, port uint16) {
 			p.ipv6, p.link = listen.Is6(), link
 			for _, direction := range []string{"from", "to"} {
-				p.isOutgoing, p.what = direction == "to", fmt.Sprintf("%s port %d %s other nodes%s", what, port, direction, at)
-				all = append(all, p)
+				describe := func(peer string) string { return fmt.Sprintf("%s port %d %s %s%s", what, port, direction, peer, at) }
+				p.isOutgoing, p.what = direction == "to", describe("other nodes")
+				all = append(all, p.withPeers(listen, ends, describe))
 			}
 		}
 		add(packet{protocol: unix.IPPROTO_UDP, port: gossip, sourcePort: gossip}, "datagrams to UDP", gossip) // Nodes normally use the same port.
@@ -113,6 +124,18 @@ func (h Host) packets() []packet {
 		}
 	}
 	return all
+}
+
+// withPeers fills in perPeer with the peers that this node reaches from one of its addresses.
+func (p packet) withPeers(own netip.Addr, ends []peer, describe func(peer string) string) packet {
+	one := p
+	for _, n := range ends {
+		if n.from == own {
+			one.own, one.peer, one.what = own, n.addr.Addr(), describe(n.name)
+			p.perPeer = append(p.perPeer, one)
+		}
+	}
+	return p
 }
 
 // familyMatches reports whether a table of the given family sees packets of an IP version.

@@ -7,24 +7,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// perPeer follows each command. The operator fills in the peer's address.
-const perPeer = "; run it with each peer's address for PEER"
-
-// allowCommand returns a command that makes the chain accept the packet for one peer.
+// allowCommand returns a command that makes the chain accept the packet for one peer, and what else the operator has to do.
 func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
+	peer, perPeer := "PEER", "; run it with each peer's address for PEER"
+	if p.peer.IsValid() {
+		peer, perPeer = p.peer.WithZone("").String(), ""
+	}
 	_, usesUFW := table.rules[map[bool]string{false: "ufw-user-input", true: "ufw6-user-input"}[p.ipv6]] // The chain may be empty.
 	switch {
 	case c.Table.Name == "firewalld" && !p.isOutgoing: // It recreates the table from its own configuration.
-		return p.firewalldCommand() + perPeer + ", and with --zone if the interface is not in the default zone"
+		return p.firewalldCommand(peer) + perPeer + ", and add --zone if the interface is not in the default zone"
 	case usesUFW && p.port != 0 && !p.isReply:
-		return p.ufwCommand() + perPeer
+		return p.ufwCommand(peer) + perPeer
 	case belongsToIptables(c):
-		return p.iptablesCommand(c) + perPeer + ", and add the rules to the firewall's configuration"
+		return p.iptablesCommand(c, peer) + perPeer + ", and add the rules to the firewall's configuration"
 	}
-	return p.nftCommand(c) + perPeer + ", and add the rules to the firewall's configuration, such as /etc/nftables.conf"
+	return p.nftCommand(c, peer) + perPeer + ", and add the rules to the firewall's configuration, such as /etc/nftables.conf"
 }
 
-func (p packet) firewalldCommand() string {
+func (p packet) firewalldCommand(peer string) string {
 	family, match := "ipv4", "protocol value=vrrp"
 	if p.ipv6 {
 		family = "ipv6"
@@ -32,31 +33,31 @@ func (p packet) firewalldCommand() string {
 	if p.port != 0 {
 		match = fmt.Sprintf("port port=%d protocol=%s", p.port, p.transport())
 	}
-	return fmt.Sprintf("firewall-cmd --permanent --add-rich-rule='rule family=%s source address=PEER %s accept' && firewall-cmd --reload",
-		family, match)
+	return fmt.Sprintf("firewall-cmd --permanent --add-rich-rule='rule family=%s source address=%s %s accept' && firewall-cmd --reload",
+		family, peer, match)
 }
 
-func (p packet) ufwCommand() string {
+func (p packet) ufwCommand(peer string) string {
 	if p.isOutgoing {
-		return fmt.Sprintf("ufw allow out to PEER port %d", p.port)
+		return fmt.Sprintf("ufw allow out to %s port %d", peer, p.port)
 	}
-	return fmt.Sprintf("ufw allow from PEER to any port %d", p.port)
+	return fmt.Sprintf("ufw allow from %s to any port %d", peer, p.port)
 }
 
-func (p packet) iptablesCommand(c *nftables.Chain) string {
+func (p packet) iptablesCommand(c *nftables.Chain, peer string) string {
 	match := "vrrp"
 	if p.port != 0 {
 		match = p.transport() + " --" + p.serverPort()
 	}
-	return fmt.Sprintf("%s -%s PEER -p %s -j ACCEPT", insertCommand(c), p.peerSide(), match)
+	return fmt.Sprintf("%s -%s %s -p %s -j ACCEPT", insertCommand(c), p.peerSide(), peer, match)
 }
 
-func (p packet) nftCommand(c *nftables.Chain) string {
+func (p packet) nftCommand(c *nftables.Chain, peer string) string {
 	match := "meta l4proto vrrp"
 	if p.port != 0 {
 		match = p.transport() + " " + p.serverPort()
 	}
-	return fmt.Sprintf("%s %s %saddr PEER %s accept", insertCommand(c), ipKeyword(p.ipv6), p.peerSide(), match)
+	return fmt.Sprintf("%s %s %saddr %s %s accept", insertCommand(c), ipKeyword(p.ipv6), p.peerSide(), peer, match)
 }
 
 func (p packet) transport() string {

@@ -231,7 +231,7 @@ func (p packet) load(e expr.Any, registers map[uint32][]byte) {
 			registers[e.Register] = make([]byte, 4)
 		}
 	case *expr.Payload:
-		registers[e.DestRegister] = nil
+		registers[e.DestRegister] = p.addressBytes(e)
 		hasPorts := p.protocol == unix.IPPROTO_TCP || p.protocol == unix.IPPROTO_UDP
 		port := map[uint32]uint16{0: p.sourcePort, 2: p.port}[e.Offset]
 		if e.Base == expr.PayloadBaseTransportHeader && e.Len == 2 && hasPorts && port != 0 {
@@ -260,4 +260,22 @@ func (p packet) load(e expr.Any, registers map[uint32][]byte) {
 			registers[e.Register] = append([]byte(p.link.Name), make([]byte, unix.IFNAMSIZ-len(p.link.Name))...)
 		}
 	}
+}
+
+// addressBytes returns what an expression loads from the packet's addresses, or nil if it loads anything else. A rule about a subnet
+// may load only the first bytes of an address.
+func (p packet) addressBytes(e *expr.Payload) []byte {
+	source, destination := p.peer, p.own
+	if p.isOutgoing {
+		source, destination = p.own, p.peer
+	}
+	addresses := append(source.AsSlice(), destination.AsSlice()...)
+	start := int(e.Offset) - 12 // The addresses begin there in an IPv4 header.
+	if p.ipv6 {
+		start = int(e.Offset) - 8
+	}
+	if e.Base != expr.PayloadBaseNetworkHeader || start < 0 || start+int(e.Len) > len(addresses) {
+		return nil
+	}
+	return addresses[start:][:e.Len]
 }

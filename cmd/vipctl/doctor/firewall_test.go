@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"net"
+	"net/netip"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -176,4 +177,41 @@ func TestFirewallWithoutANodeFile(t *testing.T) {
 	h := Host{File: nodefile.Defaults(), Status: &api.Status{Node: "n1", Nodes: []api.NodeStatus{self}}}
 	h.findListenAddress()
 	remedyOf(t, h.checkFirewall, "UDP port 7900", "udp dport 7900 accept")
+}
+
+// The usual firewall admits each peer by its address, and the usual mistake is to forget one.
+func TestFirewallForgetsAPeer(t *testing.T) {
+	need.Tools(t, "nft", "ip", "iptables-nft")
+	const input = "nft 'table inet f { chain input { type filter hook input priority 0; policy drop; ct state established accept; "
+	for name, tt := range map[string]struct{ network, rules string }{
+		"address":  {"10.0.0.", input + "ip saddr 10.0.0.2 ip daddr 10.0.0.1 accept; }; }'"},
+		"set":      {"10.0.0.", input + "ip saddr { 10.0.0.2, 10.0.0.4 } accept; }; }'"},
+		"subnet":   {"10.0.0.", input + "ip saddr 10.0.0.0/25 accept; ip saddr 10.0.1.0/24 accept; }; }'"},
+		"IPv6":     {"fd00::", input + "ip6 saddr fd00::2 ip6 daddr fd00::/64 accept; }; }'"},
+		"output":   {"10.0.0.", "nft 'table ip f { chain output { type filter hook output priority 0; ip daddr 10.0.0.130 drop; }; }'"},
+		"iptables": {"10.0.0.", "iptables-nft -P INPUT DROP; iptables-nft -A INPUT -s 10.0.0.2 -j ACCEPT"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runtime.LockOSThread() // Never unlocked, because the thread changes its namespace.
+			need.OK(t, unix.Unshare(unix.CLONE_NEWNET))
+			shell(t, "ip link add eth0 up type veth; ip address add "+tt.network+"1 dev eth0; "+tt.rules)
+			h := Host{File: nodefile.Defaults(), Status: &api.Status{Node: "n1"}}
+			h.File.Listen = []netip.Addr{netip.MustParseAddr(tt.network + "1")}
+			for _, n := range []string{"2", "130"} {
+				h.Status.Nodes = append(h.Status.Nodes, api.NodeStatus{Name: "n" + n, Address: net.JoinHostPort(tt.network+n, "7957")})
+			}
+			found := h.checkFirewall(t.Context())
+			if len(found) == 0 {
+				t.Error("no findings")
+			}
+			for _, f := range found {
+				if !strings.HasSuffix(f.Text, " n130") {
+					t.Errorf("%+v is not about n130", f)
+				}
+				command, _, _ := strings.Cut(f.Remedy, ", and add")
+				shell(t, strings.Replace(command, "iptables", "iptables-nft", 1))
+			}
+			expectMended(t, h.checkFirewall)
+		})
+	}
 }

@@ -65,10 +65,7 @@ func checkAll[T any](items []T, check func(T) []Finding) (found []Finding) {
 
 // checkPeers connects to both TCP ports of every other node through each IP link, and tests the path MTU.
 func (h Host) checkPeers(ctx context.Context) []Finding {
-	var ends []peer
-	for _, n := range h.others() {
-		ends = append(ends, h.linksTo(n)...)
-	}
+	ends := h.peerEnds()
 	unreachable := checkAll(ends, func(n peer) []Finding {
 		found := append(h.dial(ctx, n, n.addr), h.dial(ctx, n, n.gossip)...)
 		if len(found) == 0 && n.isSilent {
@@ -77,6 +74,14 @@ func (h Host) checkPeers(ctx context.Context) []Finding {
 		return found
 	})
 	return append(unreachable, checkMTUs(ctx, ends)...)
+}
+
+// peerEnds returns the far ends of all IP links.
+func (h Host) peerEnds() (ends []peer) {
+	for _, n := range h.others() {
+		ends = append(ends, h.linksTo(n)...)
+	}
+	return ends
 }
 
 // linksTo returns a peer once for each IP link to it, with the addresses of that link.
