@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ func (s *scenario) runDoctor(n *harness.Node) (found []doctor.Finding, code int)
 	return result.Findings, code
 }
 
-// The doctor finds each problem that the test creates on the hosts, and no problem on a healthy host.
+// The doctor finds each problem that the test creates on the hosts, and none before that or after its remedies.
 func TestDoctor(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
@@ -115,6 +116,19 @@ func TestDoctor(t *testing.T) {
 			t.Errorf("missing finding %+v; got %+v", want, found)
 		}
 	}
+
+	s.Must(n.Host.Command(s.Wait(), "nft", "insert rule inet trap out tcp dport 7956 accept").Run())
+	s.Must(other.Host.Command(s.Wait(), "nft", "insert rule inet trap in tcp dport 7957 accept").Run())
+	s.Must(s.Lab.Client.Command(s.Wait(), "ip", "addr", "delete", web4.String()+"/24", "dev", "eth0").Run())
+	s.ip(other, "link", "set", "eth0", "mtu", "1500")
+	s.Must(s.Nodes[2].Start(s.Wait()))
+	s.Await("the findings about other hosts go away", func(context.Context) error {
+		found, _ := s.runDoctor(n)
+		if slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.About == "peer" || f.About == "address" }) {
+			return fmt.Errorf("findings = %+v", found)
+		}
+		return nil
+	})
 }
 
 // A host without a quorum cannot tell the holder from a stranger, and must not advise taking the address away from it.

@@ -3,6 +3,7 @@
 package kernel
 
 import (
+	"strings"
 	"testing"
 
 	"vipd/e2e/vm"
@@ -74,7 +75,7 @@ func TestLongDoctorRemedies(t *testing.T) {
 		Package:   "vipd/cmd/vipctl/doctor",
 		Pattern:   "^TestKernel",
 		Modules:   []string{"veth", "loop", "bonding", "nf_tables", "nft_ct", "nft_nat", "nft_chain_nat", "nft_flow_offload", "nf_flow_table_inet"},
-		Programs:  []string{"sh", "cat", "cp", "grep", "mkdir", "mount", "mkfs.ext4", "ip", "nft", "ping", "modprobe", "depmod", "rmmod"},
+		Programs:  strings.Fields("sh cat cp grep mkdir mount umount mkfs.ext4 e2fsck dmesg ip nft ping modprobe depmod rmmod"),
 		MemoryMiB: 1024,
 	})
 }

@@ -50,7 +50,32 @@ const (
 	restart    = "systemctl daemon-reload; vipctl restart-hold 20s; systemctl restart vipd"
 	nodeFile   = "/etc/vipd/vipd.yaml"
 	upToClause = `^[^;,]+`
+	inputChain = "table ip f { chain c { type filter hook input priority 0; "
 )
+
+// applyWith returns the commands that edit the specification with sed, and apply it.
+func applyWith(edit string) string {
+	return "sed -i '" + edit + "' /root/spec.yaml; vipctl apply --force -f /root/spec.yaml"
+}
+
+// earlyMistakes are found only on a host that has no peers yet. It has a second network.
+var earlyMistakes = []mistake{
+	{
+		name: "default address", cause: "true", finding: "`listen` defaults to 192.168.1.11",
+		follow: described("set `listen` in the node file and restart vipd", "echo 'listen: 10.1.1.1' >"+nodeFile+"; systemctl restart vipd"),
+	},
+	{
+		name: "loopback address", cause: "echo 'listen: 127.0.0.1' >" + nodeFile, finding: "other hosts cannot reach this node",
+		follow: described("to an address on the cluster's network", "echo 'listen: 192.168.1.11' >"+nodeFile), undo: "rm " + nodeFile,
+	},
+	{
+		name: "unknown address", cause: "systemctl stop vipd; ip route save default >/run/routes; ip route flush default",
+		finding: "this node's address is unknown",
+		follow: described("name the daemon's node file with --config, and set listen there",
+			"echo 'listen: 192.168.1.11' >"+nodeFile+"; { vipctl doctor --config "+nodeFile+" || true; } | grep 'vipd is not responding'"),
+		undo: "ip route restore </run/routes; rm " + nodeFile + "; systemctl start vipd",
+	},
+}
 
 var mistakes = []mistake{
 	{
@@ -83,10 +108,25 @@ var mistakes = []mistake{
 		finding: "of table firewalld drops", follow: printed(upToClause), undo: "systemctl stop firewalld",
 	},
 	{
-		name: "small MTUs",
-		cause: "nft 'table ip path { chain c { type filter hook input priority 0; " +
-			"ip length > 1380 drop; ip saddr 192.168.1.12 ip length > 1300 drop; }; }'",
-		finding: "the MTU of eth0, do not reach", follow: printed(`ip link set .*`), undo: "nft delete table ip path; ip link set eth0 mtu 1500",
+		name: "one peer", cause: "nft '" + inputChain + "ip saddr 192.168.1.12 udp dport 7956 drop; }; }'",
+		finding: "UDP port 7956 from host2", follow: printed(upToClause), undo: "nft delete table ip f",
+	},
+	{
+		name: "datagrams", cause: "nft '" + inputChain + "udp dport 7956 drop; }; }'",
+		finding: "no UDP packets arrive from it",
+		follow:  described("allow UDP port 7956", "nft insert rule ip f c udp dport 7956 accept"), undo: "nft delete table ip f",
+	},
+	{
+		name: "route", cause: "ip route add prohibit 192.168.1.12",
+		finding: "host2 cannot be reached at",
+		follow: func(f doctor.Finding) string {
+			return "{ " + printed(".+")(f) + " 2>&1 || true; } | grep 'Permission denied' && ip route delete prohibit 192.168.1.12"
+		},
+	},
+	{
+		name:    "small MTUs",
+		cause:   "nft '" + inputChain + "ip length > 1380 drop; ip saddr 192.168.1.12 ip length > 1300 drop; }; }'",
+		finding: "the MTU of eth0, do not reach", follow: printed(`ip link set .*`), undo: "nft delete table ip f; ip link set eth0 mtu 1500",
 	},
 	{
 		name: "capability",
@@ -109,11 +149,29 @@ var mistakes = []mistake{
 		undo:    "ip route delete 198.51.100.0/24",
 	},
 	{
+		name: "shared script directory", cause: "mkdir /var/tmp/scripts; echo 'script_dirs: [/var/tmp/scripts]' >" + nodeFile,
+		finding: "scripts in /",
+		follow: described("move the scripts, and change `script_dirs`",
+			"mv /var/tmp/scripts /opt; echo 'script_dirs: [/opt/scripts]' >"+nodeFile),
+		undo: "rm " + nodeFile,
+	},
+	{
+		name: "subnet", cause: applyWith("s/203.0.113.100/203.0.114.100/"),
+		finding: "is outside the subnet of uplink (203.0.113.0/24)",
+		follow:  described("choose an address in that subnet", applyWith("s/203.0.114.100/203.0.113.100/")),
+	},
+	{
+		name: "missing interface", cause: applyWith("s/interface: uplink/interface: uplnik/"),
+		finding: "uplnik, which does not exist",
+		follow: described("see vipctl why GROUP, and ip link",
+			"{ vipctl why out || true; } | grep uplnik; ip link | grep uplink; "+applyWith("s/uplnik/uplink/")),
+	},
+	{
 		name: "deprecated prefix", cause: "echo 1 >/proc/sys/net/ipv6/conf/uplink/forwarding",
 		finding: "does not advertise its prefix",
 		follow: func(f doctor.Finding) string {
 			_, address, _ := strings.Cut(f.Remedy, "write ")
-			return fmt.Sprintf(`sed -i 's|"2001:db8::100/64"|%s|' /root/spec.yaml; vipctl apply -f /root/spec.yaml`, address)
+			return applyWith(`s|"2001:db8::100/64"|` + address + "|")
 		},
 	},
 	{
@@ -166,7 +224,14 @@ func TestLongDoctorRemedies(t *testing.T) {
 	h := s.hosts[0]
 	s.each((*host).boot)
 	s.each(func(h *host) { h.run("nft flush ruleset; apt install ./vipd_*.deb && systemctl start vipd") })
-	h.run("ip link add uplink up type veth peer far && ip link set far up && vipctl init")
+	h.run("ip link add uplink up type veth peer far && ip link set far up && ip address add 10.1.1.1/24 dev uplink")
+	for _, m := range earlyMistakes {
+		s.part(m.name, func() {
+			h.makeAndMend(m)
+			h.run(interactiveShell + m.undo)
+		})
+	}
+	h.run("ip address delete 10.1.1.1/24 dev uplink && vipctl init")
 	for _, other := range s.hosts[1:] {
 		other.input("vipctl join -", h.run("vipctl token"))
 	}
@@ -181,6 +246,9 @@ func TestLongDoctorRemedies(t *testing.T) {
 			h.run(interactiveShell + m.undo)
 		})
 	}
+	s.part("ordinary user", func() {
+		h.run("runuser -u nobody vipctl doctor | grep 'sudo vipctl doctor' && ! vipctl doctor | grep 'requires root'")
+	})
 	// A test of package doctor shows the rest of this remedy, because only a virtual machine can have a slow disk.
 	s.part("copied data directory", func() {
 		h.run("systemctl stop vipd; mount -t tmpfs none /mnt; cp -a /var/lib/vipd /mnt; mount --bind /mnt/vipd /var/lib/vipd")
@@ -216,7 +284,7 @@ func (h *host) makeAndMend(m mistake) {
 		return nil
 	})
 	isAboutVRRP := func(f doctor.Finding) bool { return strings.Contains(f.Text, "VRRP") }
-	if found[0].About == "firewall" && !slices.ContainsFunc(found, isAboutVRRP) {
+	if strings.Contains(m.finding, "of table") && !slices.ContainsFunc(found, isAboutVRRP) {
 		h.Errorf("doctor has missed that the firewall drops adverts: %+v", found)
 	}
 	var followed []string

@@ -93,6 +93,18 @@ func TestKernelSlowDiskRemedy(t *testing.T) {
 	expectMended(t, h.checkDisk)
 }
 
+func TestKernelFailedDiskRemedy(t *testing.T) {
+	h := onMachine(t)
+	h.File.DataDir = "/tmp/failed"
+	shell(t, `
+		mkdir /tmp/failed; mkfs.ext4 -q /tmp/faulty 300M; mount -o loop,errors=remount-ro /tmp/faulty /tmp/failed
+		device=$(grep ' /tmp/failed ' /proc/mounts | grep -o 'loop[0-9]*')
+		echo 'bad sector' >/sys/fs/ext4/$device/trigger_fs_error`)
+	diagnosis := remedyOf(t, h.checkDisk, "cannot write", "dmesg")
+	shell(t, diagnosis+" | grep 'bad sector'; umount /tmp/failed; e2fsck -p /tmp/faulty || :; mount -o loop /tmp/faulty /tmp/failed")
+	expectMended(t, h.checkDisk)
+}
+
 // The machine has its modules in /modules, where modprobe does not look.
 func TestKernelModuleRemedies(t *testing.T) {
 	h := onMachine(t)
