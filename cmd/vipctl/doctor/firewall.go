@@ -92,7 +92,7 @@ func (h Host) packets() []packet {
 	for _, listen := range h.File.Listen {
 		var at string
 		if len(h.File.Listen) > 1 {
-			at = " at " + listen.String()
+			at = " on the link of " + listen.String()
 		}
 		link := linkOf(listen)
 		add := func(p packet, what string, port uint16) {

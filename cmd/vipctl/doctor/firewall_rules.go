@@ -14,11 +14,11 @@ import (
 // may accept a packet, but never counts as dropping it.
 type ruleset struct {
 	rules map[string][]*nftables.Rule
-	sets  map[string][]nftables.SetElement // only sets without intervals
+	sets  map[string]elements
 }
 
 func rulesetOf(conn *nftables.Conn, table *nftables.Table, chains []*nftables.Chain) ruleset {
-	r := ruleset{rules: map[string][]*nftables.Rule{}, sets: map[string][]nftables.SetElement{}}
+	r := ruleset{rules: map[string][]*nftables.Rule{}, sets: map[string]elements{}}
 	for _, c := range chains {
 		if c.Table.Name == table.Name && c.Table.Family == table.Family {
 			r.rules[c.Name], _ = conn.GetRules(table, c) // A chain that was just deleted has no rules.
@@ -26,8 +26,8 @@ func rulesetOf(conn *nftables.Conn, table *nftables.Table, chains []*nftables.Ch
 	}
 	all, _ := conn.GetSets(table)
 	for _, s := range all {
-		if elements, err := conn.GetSetElements(s); err == nil && !s.Interval {
-			r.sets[s.Name] = elements
+		if list, err := conn.GetSetElements(s); err == nil {
+			r.sets[s.Name] = elements{list: list, areBounds: s.Interval}
 		}
 	}
 	return r
@@ -118,12 +118,12 @@ func (r ruleset) match(exprs []expr.Any, p packet) (result expr.Verdict, certain
 				return none, certain
 			}
 		case *expr.Lookup:
-			elements, known := r.sets[e.SetName]
+			set, known := r.sets[e.SetName]
 			value := registers[e.SourceRegister]
 			isVerdictMap := e.IsDestRegSet && e.DestRegister == unix.NFT_REG_VERDICT
-			found := find(elements, value)
+			found := set.find(value)
 			switch {
-			case value == nil || !known || isConcatenated(elements, value):
+			case value == nil || !known || set.isConcatenated(value):
 				certain = false
 				if isVerdictMap {
 					return expr.Verdict{Kind: expr.VerdictAccept}, certain
@@ -173,23 +173,6 @@ func decodeVerdict(value []byte) expr.Verdict {
 		result.Chain = string(bytes.TrimRight(value[12:], "\x00"))
 	}
 	return result
-}
-
-// isConcatenated reports whether a set's elements are concatenations such as { tcp . 7956 }, which match cannot
-// evaluate.
-func isConcatenated(elements []nftables.SetElement, value []byte) bool {
-	const register = 4 // bytes; a value is padded to a multiple
-	return len(elements) > 0 && len(elements[0].Key) > (len(value)+register-1)/register*register
-}
-
-// find returns the element whose key is value, apart from padding, or nil.
-func find(elements []nftables.SetElement, value []byte) *nftables.SetElement {
-	for i, e := range elements {
-		if bytes.HasPrefix(e.Key, value) && len(bytes.TrimRight(e.Key[len(value):], "\x00")) == 0 {
-			return &elements[i]
-		}
-	}
-	return nil
 }
 
 // masked applies a bitwise expression to a value. It returns nil if the result is unknown.

@@ -98,6 +98,9 @@ func TestFirewall(t *testing.T) {
 				"iifname vmap { eth0 : jump more }; }; }", "udp tcp",
 		},
 		{head + "ip saddr vmap { 10.0.0.1 : accept }; }; }", ""},
+		{head + "th dport { 22, 7000-7900, 7902-65535 } accept; }; }", "tcp"},
+		{head + "th dport vmap { 0-7900 : drop, 7901-65535 : accept }; }; }", "udp"},
+		{head + "iifname { \"wg*\", \"eth*\" } tcp dport 7901 accept; }; }", "udp"},
 		{firewalld, "udp tcp"},
 		{head + "udp sport 67 udp dport 68 accept; }; }", "udp tcp"},
 		{
@@ -187,6 +190,8 @@ func TestFirewallForgetsAPeer(t *testing.T) {
 		"address":  {"10.0.0.", input + "ip saddr 10.0.0.2 ip daddr 10.0.0.1 accept; }; }'"},
 		"set":      {"10.0.0.", input + "ip saddr { 10.0.0.2, 10.0.0.4 } accept; }; }'"},
 		"subnet":   {"10.0.0.", input + "ip saddr 10.0.0.0/25 accept; ip saddr 10.0.1.0/24 accept; }; }'"},
+		"range":    {"10.0.0.", input + "ip saddr 10.0.0.1-10.0.0.3 meta l4proto { tcp, udp } th dport { 7956, 7957 } accept; }; }'"},
+		"subnets":  {"10.0.0.", input + "ip saddr { 10.0.0.2-10.0.0.129, 10.0.0.131, 224.0.0.0/3 } th dport { 22, 7956-7957 } accept; }; }'"},
 		"IPv6":     {"fd00::", input + "ip6 saddr fd00::2 ip6 daddr fd00::/64 accept; }; }'"},
 		"output":   {"10.0.0.", "nft 'table ip f { chain output { type filter hook output priority 0; ip daddr 10.0.0.130 drop; }; }'"},
 		"iptables": {"10.0.0.", "iptables-nft -P INPUT DROP; iptables-nft -A INPUT -s 10.0.0.2 -j ACCEPT"},

@@ -15,7 +15,8 @@ import (
 
 const (
 	echoTimeout = 500 * time.Millisecond
-	smallEcho   = 64 // bytes, which every path supports
+	smallEcho   = 64   // bytes, which every path supports
+	minIPv6MTU  = 1280 // Linux removes all IPv6 addresses from an interface with a lower MTU.
 )
 
 // narrowPath describes the way to some peers whose path MTU is lower than the MTU of the local interface. Full-size packets, such as
@@ -42,16 +43,24 @@ func checkMTUs(ctx context.Context, ends []peer) (found []Finding) {
 		paths[i].largest = min(paths[i].largest, p.largest)
 	}
 	for _, p := range paths {
-		found = append(found, Finding{
-			Severity: Problem,
-			About:    "peer",
-			Text: fmt.Sprintf("packets of %d bytes, the MTU of %s, do not reach %s, but small ones do",
-				p.link.MTU, p.link.Name, strings.Join(p.peers, " and ")),
-			Remedy: "use the same MTU on the hosts and on all devices between them, or reduce this host's: " +
-				fmt.Sprintf("ip link set %s mtu %d", p.link.Name, p.largest),
-		})
+		found = append(found, p.finding())
 	}
 	return found
+}
+
+func (p *narrowPath) finding() Finding {
+	peers := strings.Join(p.peers, " and ")
+	remedy := fmt.Sprintf("use the same MTU here, on %s, and on all devices in between", peers)
+	if p.largest >= minIPv6MTU {
+		remedy += fmt.Sprintf("; if the path cannot be changed: ip link set %s mtu %d", p.link.Name, p.largest)
+	}
+	return Finding{
+		Severity: Problem,
+		About:    "peer",
+		Text: fmt.Sprintf("packets of %d bytes, the MTU of %s, do not reach %s, but those of %d do",
+			p.link.MTU, p.link.Name, peers, p.largest),
+		Remedy: remedy,
+	}
 }
 
 // measurePath sends a peer unfragmented echo requests. It returns nil unless only the small ones get a reply.
