@@ -28,8 +28,9 @@ func (c *ctl) eventsCommand() *cobra.Command {
 	var since string
 	last := -1
 	cmd := &cobra.Command{
-		Use:   "events",
-		Short: "Show the history of the cluster, and follow new events",
+		Use:        "events",
+		SuggestFor: []string{"history"},
+		Short:      "Show the history of the cluster, and follow new events",
 		Long: `events shows the history of the cluster, oldest first. The history is replicated, so every node has
 the same events, including those from its own downtime. About the last thousand events are kept. The
 kinds are:

@@ -75,6 +75,6 @@ func simulateText(r api.SimulateResult, p paint) string {
 	if len(rows) > 0 {
 		b.WriteString(table(p, []string{"GROUP", "FROM", "TO", "AFTER", "BECAUSE"}, rows))
 	}
-	fmt.Fprintf(&b, "%d groups would move, %d would stay; nothing was changed\n", len(r.Groups), r.Unchanged)
+	fmt.Fprintf(&b, "%d of %d groups would move; nothing was changed\n", len(r.Groups), len(r.Groups)+r.Unchanged)
 	return b.String()
 }
