@@ -4,8 +4,8 @@ go 1.27.0
 
 // raft 1.8 and memberlist 0.7 need a version of go-metrics that raft-boltdb 2.3 cannot be built with.
 require (
-	github.com/chromedp/cdproto v0.162.10
-	github.com/chromedp/chromedp v0.25.2
+	github.com/chromedp/cdproto v0.162.11
+	github.com/chromedp/chromedp v0.25.3
 	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/godbus/dbus/v5 v5.2.4
 	github.com/google/go-cmp v0.7.0
