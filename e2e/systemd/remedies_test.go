@@ -249,6 +249,11 @@ func TestLongDoctorRemedies(t *testing.T) {
 	s.part("ordinary user", func() {
 		h.run("runuser -u nobody vipctl doctor | grep 'sudo vipctl doctor' && ! vipctl doctor | grep 'requires root'")
 	})
+	s.part("network manager", func() {
+		h.run("vipctl move web host1 && vipctl move web --auto && vipctl doctor | grep 'run vipctl drain NODE first'")
+		h.run("vipctl drain host1 --force && ! ip address | grep 192.168.1.100 && networkctl reconfigure eth0")
+		h.run("vipctl undrain host1 && vipctl status --wait")
+	})
 	// A test of package doctor shows the rest of this remedy, because only a virtual machine can have a slow disk.
 	s.part("copied data directory", func() {
 		h.run("systemctl stop vipd; mount -t tmpfs none /mnt; cp -a /var/lib/vipd /mnt; mount --bind /mnt/vipd /var/lib/vipd")

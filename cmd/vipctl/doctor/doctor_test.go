@@ -279,6 +279,14 @@ func TestMissingCapabilities(t *testing.T) {
 	}
 }
 
+func TestOldKernel(t *testing.T) {
+	for release, want := range map[string]int{"4.18.0-553.el8_10.x86_64": 1, "5.10.0-33-amd64": 1, "5.14.0-503.el9": 0, "6.1.0-28-arm64": 0} {
+		if found := checkRelease(release); len(found) != want {
+			t.Errorf("Linux %s: findings = %+v, want %d", release, found, want)
+		}
+	}
+}
+
 func TestClockRate(t *testing.T) {
 	for _, tt := range []struct {
 		tick, freq float64
