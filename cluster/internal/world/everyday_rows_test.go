@@ -22,12 +22,14 @@ func (tr trial) rows() (rows []row) {
 
 // rowOf returns what kind of event a strike is in this trial.
 func (tr trial) rowOf(strike int) row {
-	s, isPair := tr.strikes[strike], len(tr.strikes) > 1
+	s, first, isPair := tr.strikes[strike], tr.strikes[0], len(tr.strikes) > 1
 	switch {
 	case s.name == fullDisk.name && (isPair || tr.setup.Hosts == 2 || tr.setup.uses("about: role")):
 		return comeback // No other host may be able to serve while the daemon restarts.
-	case s.name == pathCut.name && tr.strikes[0].lasts < time.Second && (strike == 0 || tr.strikes[0].row == deadPort):
+	case s.name == pathCut.name && first.lasts < time.Second && (strike == 0 || first.row == deadPort || first.deafens()):
 		return failover // Nobody can know of the cut while the other event is handled, so a handover may count on the path.
+	case s.name == splitPair.name && isPair && tr.strikes[1-strike].row != harmless:
+		return splitFailure // Neither holder can learn that the other has failed.
 	case s.row == failover && tr.setup.uses(fallsBack):
 		return fallback // One failure costs two hosts their quorum.
 	case s.row == deadPort && isPair && tr.setup.losesBothLinks(tr.strikes[0], tr.strikes[1]):

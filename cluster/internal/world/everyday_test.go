@@ -33,6 +33,9 @@ type strike struct {
 
 func (s strike) String() string { return fmt.Sprintf("%s: %s, %v", s.victim, s.name, s.lasts) }
 
+// deafens reports whether the victim goes on sending through a port on which it receives nothing.
+func (s strike) deafens() bool { return strings.HasSuffix(s.name, cutInbound) }
+
 // strikes returns every way in which an event can hit the setup.
 func (s everydaySetup) strikes() (all []strike) {
 	for _, e := range s.events() {
@@ -95,8 +98,7 @@ func playPairs(t *testing.T, seeds []uint64) {
 		first := draw(random, setup.strikes())
 		second := draw(random, slices.DeleteFunc(setup.strikes(), func(next strike) bool {
 			// As in a pair with one link, a host that hears nothing at all has to assume that its peer is dead.
-			isDeaf := strings.HasSuffix(first.name, cutInbound) || strings.HasSuffix(next.name, cutInbound)
-			return first.rulesOut(next) || (isDeaf && setup.losesBothLinks(first, next))
+			return first.rulesOut(next) || ((first.deafens() || next.deafens()) && setup.losesBothLinks(first, next))
 		}))
 		first.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, first.lasts})
 		second.lasts = draw(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, second.lasts, time.Minute})

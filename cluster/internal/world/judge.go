@@ -33,6 +33,7 @@ const (
 	deadPort     row = "A port fails, but the lease does not"
 	filteredPort row = "A port drops only the VIP"
 	fallback     row = "The VRRP fallback takes over"
+	splitFailure row = "One of two holders in a VRRP fallback fails"
 	comeback     row = "A host can serve again after none could"
 )
 
@@ -59,6 +60,7 @@ func downtimes(t terms) map[row]time.Duration {
 		threeHellos   = 900 * time.Millisecond
 		confirmation  = min(max(t.lease, time.Second), 3*time.Second) * 3 / 5 // that the rest of the network works
 		repeatedProbe = 4 * time.Second                                       // Several probes in a row have to fail.
+		announcement  = 5 * time.Second                                       // A holder that hears no rival repeats it that often.
 		election      = 4 * time.Second                                       // including the commit that puts a node back in line
 	)
 	return map[row]time.Duration{
@@ -69,6 +71,7 @@ func downtimes(t terms) map[row]time.Duration {
 		deadPort:     threeHellos + confirmation + handover,
 		filteredPort: t.probe + repeatedProbe + handover,
 		fallback:     t.lease + keepalivedFailover + t.prepare,
+		splitFailure: announcement,
 		comeback:     t.lease + election + max(t.check, t.masterDown, t.grace) + t.prepare,
 	}
 }
@@ -131,12 +134,7 @@ func (w *World) judgeTotals(events []row) (found complaints) {
 		if w.isTouched(c) {
 			rows = slices.DeleteFunc(slices.Clone(events), func(r row) bool { return r == harmless })
 		}
-		moves := len(c.holders) - 1
-		maxMoves, movesBack := 2*len(rows), moves/2
-		if moves > maxMoves {
-			found.add("%s was held by %s", c, names(c.holders))
-		}
-		rows = append(rows, slices.Repeat([]row{plannedMove}, movesBack)...)
+		moves, maxMoves := len(c.holders)-1, 2*len(rows)
 		var downtime time.Duration
 		for _, o := range c.outages {
 			downtime += o.avoidable
@@ -144,6 +142,13 @@ func (w *World) judgeTotals(events []row) (found complaints) {
 				rows = append(rows, comeback)
 			}
 		}
+		if len(events) > 1 && !c.lossyUntil.IsZero() {
+			maxMoves = 2 * len(rows) // The last quorum may depend on the bad cable, and then lapses again and again.
+		}
+		if moves > maxMoves {
+			found.add("%s was held by %s", c, names(c.holders))
+		}
+		rows = append(rows, slices.Repeat([]row{plannedMove}, moves/2)...)
 		found = append(found, w.judgeDowntime(c, downtime, w.began, rows)...)
 	}
 	return found

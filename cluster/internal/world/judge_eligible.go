@@ -20,7 +20,7 @@ const (
 // isEligible reports whether a correct vipd could serve a group from this host now. It cannot count on a bad cable.
 func (h *Host) isEligible(g *state.Group) bool {
 	return h.isWorking(g) && every(h.world.orders.setOf(g), h.hasRoleFor) && h.lossFor(g) <= unnoticeableLoss &&
-		(g.FallsBack() || h.reachesQuorum(g, noLoss))
+		((g.FallsBack() && h.hasRunForALease()) || h.reachesQuorum(g, noLoss))
 }
 
 // mightTakeOver reports whether the host might take a group over, even if it has a bad cable or has yet to become the primary.
@@ -49,16 +49,16 @@ func (h *Host) reachesQuorum(g *state.Group, maxLoss float64) bool {
 		// Hosts also use their other links and the group's network. A witness has neither.
 		isConnected := connects(w.setup.clusterNetwork()) ||
 			(!peer.isWitness() && (connects(g.Interface) || slices.ContainsFunc(h.links, connects)))
-		if isConnected && peer.mayGrant() {
+		if isConnected && peer.hasRunForALease() && !peer.isRestored {
 			reached++
 		}
 	}
 	return 2*reached > members
 }
 
-// mayGrant reports whether a voter runs, and can know what it has granted. After a start or a pause, that takes a lease.
-func (h *Host) mayGrant() bool {
-	return h.runsVipd() && !h.isRestored && time.Since(latest(h.process.startedAt, h.resumed)) > h.world.orders.longestLease
+// hasRunForALease reports whether a node can know who may be serving. After a start or a pause, that takes a lease.
+func (h *Host) hasRunForALease() bool {
+	return h.runsVipd() && time.Since(latest(h.process.startedAt, h.resumed)) > h.world.orders.longestLease
 }
 
 func every[T any](all []T, isTrue func(T) bool) bool {
