@@ -134,7 +134,12 @@ func (w *World) judgeTotals(events []row) (found complaints) {
 		if w.isTouched(c) {
 			rows = slices.DeleteFunc(slices.Clone(events), func(r row) bool { return r == harmless })
 		}
-		moves, maxMoves := len(c.holders)-1, 2*len(rows)
+		moves := len(c.holders) - 1
+		maxMoves, movesBack := 2*len(rows), moves/2
+		if moves > maxMoves {
+			found.add("%s was held by %s", c, names(c.holders))
+		}
+		rows = append(rows, slices.Repeat([]row{plannedMove}, movesBack)...)
 		var downtime time.Duration
 		for _, o := range c.outages {
 			downtime += o.avoidable
@@ -142,13 +147,6 @@ func (w *World) judgeTotals(events []row) (found complaints) {
 				rows = append(rows, comeback)
 			}
 		}
-		if len(events) > 1 && !c.lossyUntil.IsZero() {
-			maxMoves = 2 * len(rows) // The last quorum may depend on the bad cable, and then lapses again and again.
-		}
-		if moves > maxMoves {
-			found.add("%s was held by %s", c, names(c.holders))
-		}
-		rows = append(rows, slices.Repeat([]row{plannedMove}, moves/2)...)
 		found = append(found, w.judgeDowntime(c, downtime, w.began, rows)...)
 	}
 	return found
