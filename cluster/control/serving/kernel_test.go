@@ -24,7 +24,7 @@ type fakeFence struct {
 
 // fenceErrors make the methods of a fakeFence fail until it is restored.
 type fenceErrors struct {
-	blockErr, holdErr, guardErr, verifyErr, shutErr error
+	blockErr, holdErr, guardErr, restoreErr, verifyErr, shutErr error
 }
 
 func (f *fakeFence) Open(int64) error {
@@ -76,6 +76,9 @@ func (f *fakeFence) Guard(all, _ []netip.Addr) error {
 func (f *fakeFence) Restore([]netip.Addr) error {
 	f.record("restore")
 	f.restores++
+	if f.restoreErr != nil {
+		return f.restoreErr
+	}
 	f.fenceErrors = fenceErrors{}
 	for ip := range f.guarded {
 		f.guarded[ip] = false

@@ -199,7 +199,7 @@ func (r *Reconciler) step() (settled bool) {
 	cluster := r.opts.Health.Cluster()
 	view := cluster.State
 	withheld, isFenced := r.opts.Server.Withheld()
-	if !isFenced {
+	if !isFenced && !r.stopping.Load() { // A node that stops goes on, in order to end its scripts and withdraw its claims.
 		r.Clear()
 		r.opts.Routers.Sync(cluster, state.Allocation{}, nil)
 		return false

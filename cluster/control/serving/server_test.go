@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/vip/fence"
@@ -126,6 +127,20 @@ func TestNothingIsAddedWhileTheFenceFails(t *testing.T) {
 		s.step()
 		clustertest.Diff(t, "on the host after a failure to "+name, "", prefixes(s.host.have))
 	}
+}
+
+// A daemon stops if it cannot restore its fence. The successors must not have to wait for its lease to run out.
+func TestNodeWithoutAFenceWithdrawsItsClaims(t *testing.T) {
+	s := sceneServing(t, "10.0.0.1/24")
+	s.fence.fenceErrors = fenceErrors{verifyErr: fence.ErrGone, restoreErr: errors.New("too many open files")}
+	s.server.Refresh()
+	s.step()
+	s.expectClaim("while it tries again", lease.Chosen, false)
+	s.reconciler.SetStopping(true)
+	s.step()
+	clustertest.Diff(t, "on the host", "", prefixes(s.host.have))
+	clustertest.Diff(t, "has released all", true, s.reconciler.HasReleasedAll())
+	s.expectClaim("when it stops", lease.None, false)
 }
 
 func TestFenceIsRestoredAfterAnyFailure(t *testing.T) {
