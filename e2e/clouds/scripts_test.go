@@ -186,6 +186,7 @@ func TestScripts(t *testing.T) {
 
 			fake.locked(func() { fake.move(there) })
 			if run("attach", "", 0, script.ExitInProgress) == script.ExitInProgress {
+				fake.locked(func() { fake.doneAt = time.Now().Add(time.Hour) }) // A script can take seconds on a busy machine.
 				run("check", "", 1, script.ExitInProgress)
 				fake.locked(func() { fake.doneAt = time.Now() })
 			}
