@@ -126,6 +126,31 @@ func TestSwitchPortStopsForwarding(t *testing.T) {
 	w.awaitHeld("web", n, web4, web6)
 }
 
+// Hosts that share a hypervisor stall together now and then. One such stall is no overload, and must not slow the next failover.
+func TestLongSwitchPortFailsAfterAStall(t *testing.T) {
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
+	s.awaitHealthy()
+	s.apply(probed(web))
+	n := s.holder("web")
+	w := s.watch(web4)
+	w.awaitHeld("web", n, web4)
+	w.observe(4 * time.Second)
+	w.step("all daemons stall for longer than the interval of their hellos")
+	for _, each := range s.Nodes {
+		s.Must(each.Stop())
+	}
+	w.observe(370 * time.Millisecond)
+	for _, each := range s.Nodes {
+		s.Must(each.Cont())
+	}
+	w.observe(time.Second)
+	at := time.Now()
+	w.step("the switch port of %s stops forwarding", n)
+	s.Must(n.Host.Cut())
+	w.awaitTakeover("web", n, web4)
+	w.checkDowntime(web4, at, silentCutLimit)
+}
+
 // The switch uses the spanning tree protocol, so a port does not forward for seconds after its cable was reconnected.
 // The group returns to its preferred node when frames pass, not earlier.
 func TestSwitchPortForwardingDelay(t *testing.T) {

@@ -28,7 +28,7 @@ const (
 	lateAfter = helloInterval + doubtInterval/2
 	// helloTimeout is how long a peer's hellos may be absent before they count as missing. Two in a row may be lost.
 	helloTimeout = 7 * helloInterval / 2
-	// overloadMemory is how long a node counts as overloaded after it has woken too late to send a hello in time.
+	// overloadMemory is how long a node counts as overloaded after it has overslept twice within that time.
 	overloadMemory = 10 * helloInterval
 )
 
@@ -81,6 +81,7 @@ type Segment struct {
 	frames       frameLinks
 	framesFailed bool
 	oversleptAt  time.Time
+	overloadedAt time.Time
 
 	mu     sync.Mutex
 	status SegmentStatus
@@ -142,7 +143,7 @@ func (s *Segment) Run(ctx context.Context) error {
 	for idleSince := last; s.awaitStep(ctx, last, beat); idleSince = time.Now() {
 		now := time.Now()
 		if min(now.Sub(beat), now.Sub(idleSince)) > lateAfter-helloInterval {
-			s.oversleptAt = now
+			s.noteOverslept(now)
 		}
 		if now.Sub(last) > helloTimeout {
 			for _, p := range s.ports {
@@ -164,7 +165,15 @@ func (s *Segment) Run(ctx context.Context) error {
 
 // isOverloaded reports whether this node should leave late hellos alone. They merely give the test of a port a head start. Hosts
 // that share a hypervisor are all late together, and the tests and reports that follow would keep them so.
-func (s *Segment) isOverloaded() bool { return time.Since(s.oversleptAt) < overloadMemory }
+func (s *Segment) isOverloaded() bool { return time.Since(s.overloadedAt) < overloadMemory }
+
+// noteOverslept records that this node has woken too late to send a hello in time. Any virtual machine does that once in a while.
+func (s *Segment) noteOverslept(now time.Time) {
+	if now.Sub(s.oversleptAt) < overloadMemory {
+		s.overloadedAt = now
+	}
+	s.oversleptAt = now
+}
 
 // awaitStep waits for the next beat, or for less if this node or a peer has doubts. It returns false if ctx ends first.
 func (s *Segment) awaitStep(ctx context.Context, last, beat time.Time) bool {
