@@ -81,7 +81,7 @@ type Segment struct {
 	frames       frameLinks
 	framesFailed bool
 	oversleptAt  time.Time
-	overloadedAt time.Time
+	overloadEnd  time.Time
 
 	mu     sync.Mutex
 	status SegmentStatus
@@ -165,12 +165,14 @@ func (s *Segment) Run(ctx context.Context) error {
 
 // isOverloaded reports whether this node should leave late hellos alone. They merely give the test of a port a head start. Hosts
 // that share a hypervisor are all late together, and the tests and reports that follow would keep them so.
-func (s *Segment) isOverloaded() bool { return time.Since(s.overloadedAt) < overloadMemory }
+func (s *Segment) isOverloaded() bool { return time.Now().Before(s.overloadEnd) }
 
-// noteOverslept records that this node has woken too late to send a hello in time. Any virtual machine does that once in a while.
+// noteOverslept records that this node has woken too late to send a hello in time. Any virtual machine does that once in a while, so
+// the first time counts only until the peers' next hellos are in.
 func (s *Segment) noteOverslept(now time.Time) {
+	s.overloadEnd = now.Add(2 * helloInterval)
 	if now.Sub(s.oversleptAt) < overloadMemory {
-		s.overloadedAt = now
+		s.overloadEnd = now.Add(overloadMemory)
 	}
 	s.oversleptAt = now
 }
