@@ -188,7 +188,7 @@ func google(owner string) func(*cloud) {
 			json.NewEncoder(w).Encode(map[string][]map[string]string{"items": routes})
 		})
 		c.HandleFunc("DELETE "+global+"/routes/to-there", func(w http.ResponseWriter, r *http.Request) {
-			c.at = ""
+			c.at, c.pending = "", "" // The previous holder's unfinished move concerns the same route.
 			operation(w, r)
 		})
 		c.HandleFunc("POST "+global+"/routes", func(w http.ResponseWriter, r *http.Request) {
