@@ -66,6 +66,11 @@ func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPla
 			return api.DrillPlan{}, fmt.Errorf("drill refused: no node is next in line for %s yet; "+
 				"`vipctl why %[1]s` shows the reason", g.Name)
 		}
+		// A node that backs off does not claim the group, so clients would wait for the leader's decision.
+		if why := in.Fitness[g.Next[0]].Refused[g.Name]; why != "" {
+			return api.DrillPlan{}, fmt.Errorf("drill refused: %s is next in line for %s, but has only just failed to serve it (%s); "+
+				"try again in a few seconds", g.Next[0], g.Name, why)
+		}
 		plan.Downtime = max(plan.Downtime, status.DrillDowntime(view.Profile, view.Groups[g.Name]))
 		plan.Groups = append(plan.Groups, planFailover(view.Groups[g.Name], g))
 	}
@@ -240,9 +245,10 @@ func heldGeneration(in status.Input, node, group string) uint64 {
 // eventsOfDrill returns the events between the start and the end of a drill.
 func eventsOfDrill(view *state.State, d *state.Drill) []*state.Event {
 	events := d.Events(view)
-	// A move back by preemption has no fault as its cause, and comes after the drill.
+	// A move back by preemption has no fault as its cause, and comes after the drill. A preemption that takes a group from the
+	// silent node is the failover itself.
 	return slices.DeleteFunc(slices.Clone(events), func(e *state.Event) bool {
-		return e.Kind == state.EventHolder && e.Why.Cause.IsPlanned()
+		return e.Kind == state.EventHolder && e.Why.Cause.IsPlanned() && e.From != d.Node
 	})
 }
 

@@ -274,3 +274,23 @@ func TestDrillEndsByItself(t *testing.T) {
 }
 
 func isDrill(c condition.Condition) bool { return c.Code == condition.Drill }
+
+// An operator who repairs a service at once can ask for a drill while its host still backs off.
+func TestDrillRightAfterAFailedService(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Network: serviceNetwork, Spec: specOf(group(1, "checks: [site]", "priorities: {a: 150, b: 120}"))}, func(w *World) {
+		w.judgeOnlySafety()
+		a, b := w.Host("a"), w.Host("b")
+		awaitHealthy(a)
+		a.SetService(false)
+		w.awaitHolder("g1", b, settleTimeout)
+		a.SetService(true)
+		order(a, api.DrainRequest{Node: "c", On: true})
+		w.Within(settleTimeout, "a drill is accepted", func() bool {
+			_, err := call(a, api.DrillPlanRequest{Group: "g1"})
+			return err == nil
+		})
+		if result, err := drillAt(a); err != nil || !result.Passed || result.Groups[0].Downtime > time.Second/2 {
+			w.Fail("the drill ends with %+v, %v", result, err)
+		}
+	})
+}
