@@ -108,7 +108,7 @@ var networkSequences = [][]remedyCase{
 	}},
 	{{
 		code: condition.InterfaceDown, cause: []step{onHost1("ip link add eth8 up type veth peer eth9; on=eth8 web 'nodes: [host1], probe: false'")},
-		remedy: []step{onHost1("`ip link` | grep eth8.*NO-CARRIER; ip link set eth9 up")},
+		remedy: []step{onHost1("`ip link` | grep eth8@ | grep -v LOWER_UP; ip link set eth9 up")},
 	}, {
 		code: condition.GroupUnverified, cause: []step{onHost1("on=eth8 web 'nodes: [host1]'")},
 		remedy: []step{onHost1("on=eth8 web 'nodes: [host1], `probe: false`'")},
