@@ -223,3 +223,22 @@ func TestChecks(t *testing.T) {
 		s.awaitCheck("healthy", first, "ok")
 	})
 }
+
+// A script that restarts one host after another goes on when `status --wait` returns, so the host must be able to take over by then.
+func TestStatusWaitsForTheFirstResultOfACheck(t *testing.T) {
+	t.Parallel()
+	dir := scriptDir(t)
+	script(t, dir, "slow", "sleep 1")
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\n"}))
+	s.awaitHealthy()
+	g := harness.Group("web", web4.String()+"/24")
+	g.Checks = []state.CheckUse{{Name: "slow"}}
+	checks := []state.Check{fastCheck("slow", state.Check{Script: &state.ScriptCheck{Path: dir + "/slow"}})}
+	_, err := api.Call(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: checks})
+	s.Must(err)
+	standby := s.Except(s.holder("web"))[0]
+	s.Must(standby.Terminate(s.Wait()))
+	s.Must(standby.Start(s.Wait()))
+	s.vipctl(standby, "status", "--wait")
+	s.vipctl(standby, "move", "web", standby.Name)
+}

@@ -53,8 +53,9 @@ check:
   2  CRITICAL  a group is down, unreachable or degraded, or the local node has no quorum
   3  UNKNOWN   vipd is not running, has just started, is not in a cluster, or cannot tell whether a group is served
 
---wait is for scripts that restart one host after another. It waits until all nodes are alive, no
-promotion is pending and all groups are up, and then exits with 0. It exits with 1 after --timeout.
+--wait is for scripts that restart one host after another. It waits until all nodes are alive and
+have run their checks, no promotion is pending and all groups are up, and then exits with 0. It
+exits with 1 after --timeout.
 After reinstalling a host, run it on that host, because the others do not list it for a moment.
 
 --wide also shows the links of the local node, if it has several to some peer, and the counters of
@@ -80,7 +81,7 @@ dropped packets are normal when a group moves.`,
 			return exitError{code: pluginExitCode(status.Health)}
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes are alive and all groups are up")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes are ready and all groups are up")
 	cmd.Flags().BoolVar(&wide, "wide", false,
 		"show all problems, addresses and successors, absolute times, the links and the fence")
 	return cmd

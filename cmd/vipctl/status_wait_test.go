@@ -17,6 +17,9 @@ func TestStatusWaitNamesWhatIsNotReady(t *testing.T) {
 		"n1 (it needs cluster 1f to admit this node)": func(s *api.Status) {
 			s.Conditions = condition.List{condition.OfNode(condition.StartupBlocked, "n1", "it needs cluster 1f to admit this node")}
 		},
+		"node n2 (it has not run check nginx yet)": func(s *api.Status) {
+			s.Groups[0].Nodes = []api.Candidate{{Node: "n2", Why: "it has not run check nginx yet", Pending: true}}
+		},
 		"a learner to become a voter (2 of 3 voters)": func(s *api.Status) { s.Nodes[1].Role = "learner" },
 
 		"node n2, whose state is stopped": func(s *api.Status) { s.Nodes[1].State = api.Stopped },

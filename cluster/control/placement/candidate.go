@@ -28,6 +28,8 @@ type Candidate struct {
 	Why string `json:"why,omitempty"`
 	// Cause classifies Why for programs. It is set only if the node may not keep the group.
 	Cause state.Cause `json:"cause,omitempty"`
+	// Pending is set if the node has not yet reported whether it can hold the group.
+	Pending bool `json:"pending,omitempty"`
 
 	// Deficit is how much higher Priority would be on a fully healthy node.
 	Deficit int `json:"-"`
@@ -39,8 +41,6 @@ type Candidate struct {
 	MayKeep bool `json:"-"`
 	// AtFault is set if a failure, not an operator's choice, makes the node ineligible or Refused.
 	AtFault bool `json:"-"`
-	// Pending is set if the node has not yet reported whether it can hold the group.
-	Pending bool `json:"-"`
 }
 
 // evaluate rates a node for a single group, ignoring `together` and `apart`.
