@@ -66,9 +66,9 @@ func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPla
 			return api.DrillPlan{}, fmt.Errorf("drill refused: no node is next in line for %s yet; "+
 				"`vipctl why %[1]s` shows the reason", g.Name)
 		}
-		// A node that backs off does not claim the group, so clients would wait for the leader's decision.
+		// A node does not claim a group for some seconds after it has failed to serve it, so clients would wait for the leader.
 		if why := in.Fitness[g.Next[0]].Refused[g.Name]; why != "" {
-			return api.DrillPlan{}, fmt.Errorf("drill refused: %s is next in line for %s, but has only just failed to serve it (%s); "+
+			return api.DrillPlan{}, fmt.Errorf("drill refused: %s is next in line for %s, but would not take it over now (%s); "+
 				"try again in a few seconds", g.Next[0], g.Name, why)
 		}
 		plan.Downtime = max(plan.Downtime, status.DrillDowntime(view.Profile, view.Groups[g.Name]))

@@ -113,12 +113,13 @@ func (c Code) position() int {
 	return slices.IndexFunc(table, func(d Definition) bool { return d.Code == c })
 }
 
+// retest is the remedy for a node that has failed to serve a group. A drill is a real failover, so it reaches the last choice only
+// if there is no other.
+const retest = "{node} is the last choice until the group's `damping` time has passed. With any other standby drained, " +
+	"`vipctl drill {group}` tests it sooner."
+
 // table lists the conditions in the order in which they are shown within one severity. After changing it, regenerate
 // docs/troubleshooting.md with `go test ./cluster/condition -update`.
-// A drill is a real failover, so it reaches the last choice only if there is no other.
-const retest = "{node} is the last choice until the group's `damping` time has passed. With any other standby drained, " +
-	"`vipctl drill {group}` tests it at once."
-
 var table = []Definition{
 	// The node that produced the status.
 	{

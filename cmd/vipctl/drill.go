@@ -29,9 +29,10 @@ if the group has a check with "about: service".
 Clients notice a drill: open connections break. One lease covers everything that a node holds, so all of the holder's
 groups fail over. As in a partition, the holder's services are killed, and its release scripts run late.
 
-drill refuses to start if the cluster would not survive the failure of the holder. Once it has started, it ends by
-itself, even if vipctl is interrupted. vipctl events marks the failover as a drill, and it does not count as flapping.
-Afterwards a group returns to its old holder only if it preempts.
+drill refuses to start if the cluster would not survive the failure of the holder, or if the node that is next in line
+has just failed to serve the group. Once it has started, it ends by itself, even if vipctl is interrupted. vipctl events
+marks the failover as a drill, and it does not count as flapping. Afterwards a group returns to its old holder only if
+it preempts.
 
 The exit code is 0 if the drill passed, and 1 if it failed or was refused.`,
 		Example:           "  vipctl drill web\n  vipctl drill web --dry-run\n  vipctl drill web --yes -o json",

@@ -275,7 +275,7 @@ func TestDrillEndsByItself(t *testing.T) {
 
 func isDrill(c condition.Condition) bool { return c.Code == condition.Drill }
 
-// An operator who repairs a service at once can ask for a drill while its host still backs off.
+// An operator who repairs a service at once can ask for a drill before its host would claim the group again.
 func TestDrillRightAfterAFailedService(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Network: serviceNetwork, Spec: specOf(group(1, "checks: [site]", "priorities: {a: 150, b: 120}"))}, func(w *World) {
 		w.judgeOnlySafety()
