@@ -28,7 +28,9 @@ const (
 	lateAfter = helloInterval + doubtInterval/2
 	// helloTimeout is how long a peer's hellos may be absent before they count as missing. Two in a row may be lost.
 	helloTimeout = 7 * helloInterval / 2
-	// overloadMemory is how long a node counts as overloaded after it has overslept twice within that time.
+	// stallWindow is how close together two stalls of this node must be to indicate an overload.
+	stallWindow = 10 * helloInterval
+	// overloadMemory is how long this node then counts as overloaded.
 	overloadMemory = 10 * helloInterval
 )
 
@@ -80,7 +82,7 @@ type Segment struct {
 	ports        map[string]*port // by interface
 	frames       frameLinks
 	framesFailed bool
-	oversleptAt  time.Time
+	stalledAt    time.Time
 	overloadEnd  time.Time
 
 	mu     sync.Mutex
@@ -143,7 +145,7 @@ func (s *Segment) Run(ctx context.Context) error {
 	for idleSince := last; s.awaitStep(ctx, last, beat); idleSince = time.Now() {
 		now := time.Now()
 		if min(now.Sub(beat), now.Sub(idleSince)) > lateAfter-helloInterval {
-			s.noteOverslept(now)
+			s.noteStall(now)
 		}
 		if now.Sub(last) > helloTimeout {
 			for _, p := range s.ports {
@@ -167,14 +169,14 @@ func (s *Segment) Run(ctx context.Context) error {
 // that share a hypervisor are all late together, and the tests and reports that follow would keep them so.
 func (s *Segment) isOverloaded() bool { return time.Now().Before(s.overloadEnd) }
 
-// noteOverslept records that this node has woken too late to send a hello in time. Any virtual machine does that once in a while, so
+// noteStall records that this node has woken too late to send a hello in time. Any virtual machine does that once in a while, so
 // the first time counts only until the peers' next hellos are in.
-func (s *Segment) noteOverslept(now time.Time) {
+func (s *Segment) noteStall(now time.Time) {
 	s.overloadEnd = now.Add(2 * helloInterval)
-	if now.Sub(s.oversleptAt) < overloadMemory {
+	if now.Sub(s.stalledAt) < stallWindow {
 		s.overloadEnd = now.Add(overloadMemory)
 	}
-	s.oversleptAt = now
+	s.stalledAt = now
 }
 
 // awaitStep waits for the next beat, or for less if this node or a peer has doubts. It returns false if ctx ends first.
