@@ -94,18 +94,8 @@ func TestInterfaceLost(t *testing.T) {
 // network. The failover is faster than that of keepalived with its default interval.
 func TestSwitchPortStopsForwarding(t *testing.T) {
 	t.Parallel()
-	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
-	s.awaitHealthy()
-	s.apply(probed(web))
-	n := s.holder("web")
-	w := s.watch(web4, web6)
-	w.awaitHeld("web", n, web4, web6)
-	w.observe(4 * time.Second) // The other hosts probe the holder, and so become its most recent neighbours.
-	at := time.Now()
-	w.step("the switch port of %s stops forwarding", n)
-	s.Must(n.Host.Cut())
-	w.awaitTakeover("web", n, web4, web6)
-	w.checkDowntime(web4, at, silentCutLimit)
+	s, w, n := watchProbedHolder(t)
+	w.stopForwarding(n)
 	warned := func(want bool) func(context.Context) error {
 		return func(ctx context.Context) error {
 			status, err := api.Call(ctx, s.Nodes[0].Client, api.StatusRequest{})
@@ -127,14 +117,9 @@ func TestSwitchPortStopsForwarding(t *testing.T) {
 }
 
 // Hosts that share a hypervisor stall together now and then. One such stall is no overload, and must not slow the next failover.
+// Nor must the client's IPv6 addresses that never reply, which the holder's kernel is probing by then.
 func TestLongSwitchPortFailsAfterAStall(t *testing.T) {
-	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
-	s.awaitHealthy()
-	s.apply(probed(web))
-	n := s.holder("web")
-	w := s.watch(web4)
-	w.awaitHeld("web", n, web4)
-	w.observe(4 * time.Second)
+	s, w, n := watchProbedHolder(t)
 	w.step("all daemons stall for longer than the interval of their hellos")
 	for _, each := range s.Nodes {
 		s.Must(each.Stop())
@@ -144,10 +129,29 @@ func TestLongSwitchPortFailsAfterAStall(t *testing.T) {
 		s.Must(each.Cont())
 	}
 	w.observe(time.Second)
+	w.stopForwarding(n)
+}
+
+// watchProbedHolder forms a cluster on a separate network, and watches the holder of a group that the other hosts probe.
+func watchProbedHolder(t *testing.T) (*scenario, *watch, *harness.Node) {
+	t.Helper()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
+	s.awaitHealthy()
+	s.apply(probed(web))
+	holder := s.holder("web")
+	w := s.watch(web4, web6)
+	w.awaitHeld("web", holder, web4, web6)
+	w.observe(4 * time.Second) // The other hosts probe the holder, and so become its most recent neighbours.
+	return s, w, holder
+}
+
+// stopForwarding cuts the holder's switch port without a loss of carrier, and checks the failover.
+func (w *watch) stopForwarding(holder *harness.Node) {
+	w.Helper()
 	at := time.Now()
-	w.step("the switch port of %s stops forwarding", n)
-	s.Must(n.Host.Cut())
-	w.awaitTakeover("web", n, web4)
+	w.step("the switch port of %s stops forwarding", holder)
+	w.Must(holder.Host.Cut())
+	w.awaitTakeover("web", holder, web4, web6)
 	w.checkDowntime(web4, at, silentCutLimit)
 }
 

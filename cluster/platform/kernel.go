@@ -50,7 +50,7 @@ type Kernel interface {
 	) (map[netip.Addr]net.HardwareAddr, error)
 	// Ping sends an echo request from an interface. It returns nil on a reply, and os.ErrDeadlineExceeded on a timeout.
 	Ping(ctx context.Context, name string, ip netip.Addr, wait time.Duration) error
-	// Neighbors returns the hosts in an interface's ARP and IPv6 neighbour tables, the most recently active first. It
+	// Neighbors returns the hosts in an interface's ARP and IPv6 neighbour tables, the most recently confirmed first. It
 	// omits those for whose MAC address skip returns true.
 	Neighbors(name string, skip func(net.HardwareAddr) bool) ([]netip.Addr, error)
 	// OpenHelloSocket opens a socket for exchanging hellos with the other members on an interface's network.

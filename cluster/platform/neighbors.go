@@ -10,7 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// neighbors returns the resolved entries of an interface's neighbour tables, the most recently updated first.
+// neighbors returns the resolved entries of an interface's neighbour tables, beginning with the hosts that have replied most recently.
 func neighbors(name string, skip func(net.HardwareAddr) bool) ([]netip.Addr, error) {
 	link, err := netlink.LinkByName(name)
 	if err != nil {
@@ -20,9 +20,9 @@ func neighbors(name string, skip func(net.HardwareAddr) bool) ([]netip.Addr, err
 	if err != nil {
 		return nil, fmt.Errorf("list the neighbours on %s: %w", name, err)
 	}
-	// Updated is the age of the entry's last change (struct nda_cacheinfo). Traffic changes an entry about once a
-	// minute.
-	slices.SortStableFunc(entries, func(a, b netlink.Neigh) int { return cmp.Compare(a.Updated, b.Updated) })
+	// Confirmed is the time since the host last proved reachable (struct nda_cacheinfo). The time of the last change would favour
+	// hosts that have left, because the kernel changes their entries while it probes them.
+	slices.SortStableFunc(entries, func(a, b netlink.Neigh) int { return cmp.Compare(a.Confirmed, b.Confirmed) })
 
 	const resolved = netlink.NUD_REACHABLE | netlink.NUD_STALE | netlink.NUD_DELAY | netlink.NUD_PROBE |
 		netlink.NUD_PERMANENT

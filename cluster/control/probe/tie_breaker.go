@@ -120,7 +120,7 @@ func shareGroup(view *state.State, iface, a, b string) bool {
 	return false
 }
 
-// neighbors returns hosts that should reply on iface: the gateways, and then the hosts that this one talked to most
+// neighbors returns hosts that should reply on iface: the gateways, and then the hosts that have replied to this one most
 // recently. On a holder, those are its clients.
 func (s *Segment) neighbors(cluster health.Cluster, iface string) []netip.Addr {
 	view, own := cluster.State, cluster.Own()
