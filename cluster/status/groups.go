@@ -287,12 +287,13 @@ func (c *cluster) judgeReachability(g *group) {
 		g.add(condition.GroupNotProbed, "", time.Time{})
 	default:
 		for _, address := range g.spec.Addresses {
-			if peer := c.sharesMAC(address.Interface, g.holder); peer != "" {
+			probing := c.probingOf(address.Interface, g.holder)
+			if peer := probing.sharesMAC; peer != "" {
 				detail := fmt.Sprintf("%s and %s share a MAC address on %s, so the standby must not send there", g.holder, peer, address.Interface)
 				g.add(condition.GroupNotProbed, detail, time.Time{})
 				return
 			}
-			if !c.assumesProbers && !c.hasProber(address.Interface, g.holder) {
+			if !probing.hasProber {
 				detail := noProber + " on " + address.Interface
 				if _, failedBefore := c.report(g.holder).Blackholed[g.spec.Name]; failedBefore {
 					detail += ", and it was unreachable when it was last probed there"
@@ -302,6 +303,23 @@ func (c *cluster) judgeReachability(g *group) {
 			}
 		}
 	}
+}
+
+// probing says whether the addresses of a holder can be probed on an interface.
+type probing struct {
+	sharesMAC string // another node with the holder's MAC address, if any
+	hasProber bool
+}
+
+// probingOf goes through all nodes once for each holder and interface, instead of once for each group.
+func (c *cluster) probingOf(iface, holder string) probing {
+	key := [2]string{iface, holder}
+	known, isKnown := c.knownProbing[key]
+	if !isKnown {
+		known = probing{c.sharesMAC(iface, holder), c.assumesProbers || c.hasProber(iface, holder)}
+		c.knownProbing[key] = known
+	}
+	return known
 }
 
 // sharesMAC returns another node that has the holder's MAC address on an interface, or "".
@@ -318,16 +336,8 @@ func (c *cluster) sharesMAC(iface, holder string) string {
 // hasProber reports whether a node other than the holder is able to send probes on an interface.
 func (c *cluster) hasProber(iface, holder string) bool {
 	reports := c.currentReports()
-	return slices.ContainsFunc(c.probers(iface, holder), func(node string) bool { return !health.MayBeUnaware(reports[node], holder) })
-}
-
-// probers returns the result of [health.Probers], which is the same for all groups of a holder on an interface.
-func (c *cluster) probers(iface, holder string) []string {
-	key := [2]string{iface, holder}
-	if _, known := c.knownProbers[key]; !known {
-		c.knownProbers[key] = health.Probers(c.State, c.currentReports(), iface, holder)
-	}
-	return c.knownProbers[key]
+	isAware := func(node string) bool { return !health.MayBeUnaware(reports[node], holder) }
+	return slices.ContainsFunc(health.Probers(c.State, reports, iface, holder), isAware)
 }
 
 func (c *cluster) judgeFailedProbes(g *group, verdict *health.ProbeVerdict) {

@@ -187,7 +187,7 @@ type cluster struct {
 	groups     map[string]*group
 	// currentReports returns the reports of the nodes that are reporting.
 	currentReports func() map[string]health.Report
-	knownProbers   map[[2]string][]string // by interface and holder
+	knownProbing   map[[2]string]probing // by interface and holder
 	// involved has the sorted nodes whose reports list a group as held, routed or in a handover, by group.
 	involved map[string][]string
 }
@@ -199,7 +199,7 @@ func newCluster(in Input) *cluster {
 	}
 	c.nodeNames = slices.Sorted(maps.Keys(in.State.Nodes))
 	c.currentReports = sync.OnceValue(c.collectReports)
-	c.knownProbers = map[[2]string][]string{}
+	c.knownProbing = map[[2]string]probing{}
 	c.groupNames = in.State.Catalog().Names
 	c.involved = make(map[string][]string, len(c.groupNames))
 	for _, name := range c.nodeNames {

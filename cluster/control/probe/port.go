@@ -18,16 +18,6 @@ func confirmationTime(profile state.Profile) time.Duration {
 	return min(max(profile.Lease*3/5, 2*helloInterval), 6*helloInterval)
 }
 
-// A link is clean if at most one of a peer's last lossWindow hellos is missing. One may merely have arrived after the beat.
-const lossWindow = 16
-
-// A link is bad if it has lost some of the hellos in all but one of the last lossWindows such windows. A single outage, however
-// long, affects only two of them in that way.
-const (
-	lossWindows = 4
-	minLoss     = 3
-)
-
 // port is the state of an interface on which this node exchanges hellos.
 type port struct {
 	iface  string
@@ -37,7 +27,7 @@ type port struct {
 	peers         []string             // those whose hellos are expected, sorted
 	late, missing []string             // those of them whose hellos are late, and have timed out
 	sinceBeat     []string             // the senders of the hellos since the last beat
-	arrivals      [][]string           // the same for each of the last beats
+	arrivals      arrivals             // of the beats before
 	noted         map[string]string    // by peer, the MAC address whose way into this host the links know
 	tie           *tie                 // nil while the hellos are conclusive
 
@@ -52,7 +42,10 @@ type port struct {
 }
 
 func newPort(iface string, socket platform.HelloSocket, now time.Time) *port {
-	return &port{iface: iface, socket: socket, lastHello: map[string]time.Time{}, noted: map[string]string{}, workedAt: now}
+	return &port{
+		iface: iface, socket: socket, workedAt: now,
+		lastHello: map[string]time.Time{}, arrivals: arrivals{bySender: map[string][]int{}}, noted: map[string]string{},
+	}
 }
 
 // updatePeers determines which of the sorted peers are late, and which have timed out.
@@ -96,7 +89,7 @@ func (p *port) beginTie(now time.Time, purpose purpose) {
 
 // recordArrivals ends the interval between two beats.
 func (p *port) recordArrivals() {
-	p.arrivals = append(p.arrivals[max(len(p.arrivals)+1-lossWindows*lossWindow, 0):], p.sinceBeat)
+	p.arrivals.record(p.sinceBeat)
 	p.sinceBeat = nil
 	p.isUnsteady = p.isolated || (p.isUnsteady && slices.Contains(slices.Collect(maps.Values(p.lossy(p.peers))), true))
 }
@@ -104,56 +97,19 @@ func (p *port) recordArrivals() {
 // hearsSomePeer reports whether any hello has arrived within helloTimeout.
 func (p *port) hearsSomePeer() bool {
 	const beats = int(helloTimeout / helloInterval)
-	return len(p.sinceBeat) > 0 || len(countBySender(p.arrivals[max(len(p.arrivals)-beats, 0):])) > 0
+	return len(p.sinceBeat) > 0 || p.arrivals.hasAny(beats)
 }
 
 // lossy returns those of the peers whose hellos have been lost recently, and whether any of them have arrived.
-func (p *port) lossy(peers []string) map[string]bool {
-	return lossyIn(p.arrivals[max(len(p.arrivals)-lossWindow, 0):], peers)
-}
-
-func lossyIn(window [][]string, peers []string) map[string]bool {
-	arrived := countBySender(window)
-	lossy := map[string]bool{}
-	for _, peer := range peers {
-		if arrived[peer] < len(window)-1 {
-			lossy[peer] = arrived[peer] > 0
-		}
-	}
-	return lossy
-}
-
-// losesFrames reports whether the links to all peers that are heard at all are bad. The fault may then be this port's own.
-func (p *port) losesFrames() bool {
-	badWindows := map[string]int{}
-	for window := range slices.Chunk(p.arrivals, lossWindow) {
-		for sender, arrived := range countBySender(window) {
-			count := badWindows[sender]
-			if arrived <= len(window)-minLoss {
-				count++
-			}
-			badWindows[sender] = count
-		}
-	}
-	return len(badWindows) > 0 && slices.Min(slices.Collect(maps.Values(badWindows))) >= lossWindows-1
-}
+func (p *port) lossy(peers []string) map[string]bool { return p.arrivals.lossy(peers, lossWindow) }
 
 // weighCable records the hellos of the last beat, and whether they say that this port alone loses frames.
 func (p *port) weighCable(losesAlone bool) {
-	arrived := countBySender(p.arrivals[len(p.arrivals)-1:])
-	b := beat{expected: len(p.peers), losesAlone: losesAlone, isInboundClean: len(lossyIn(p.arrivals, p.peers)) == 0}
+	b := beat{expected: len(p.peers), losesAlone: losesAlone, isInboundClean: len(p.arrivals.lossy(p.peers, p.arrivals.beats)) == 0}
 	for _, peer := range p.peers {
-		b.arrived += arrived[peer]
+		b.arrived += p.arrivals.count(peer, 1)
 	}
 	p.cable.weigh(b)
-}
-
-func countBySender(arrivals [][]string) map[string]int {
-	arrived := map[string]int{}
-	for _, sender := range slices.Concat(arrivals...) {
-		arrived[sender]++
-	}
-	return arrived
 }
 
 // markWorking records evidence that the port worked at the given time.

@@ -447,7 +447,7 @@ func (s *Segment) publish(cluster health.Cluster) {
 		if lossy := p.lossy(helloSenders(cluster, iface)); len(lossy) > 0 {
 			status.LossyHellos[iface] = lossy
 		}
-		if p.losesFrames() {
+		if p.arrivals.losesFrames() {
 			status.LosesFrames = append(status.LosesFrames, iface)
 		}
 		if p.cable.isBad {
