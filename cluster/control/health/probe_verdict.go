@@ -60,29 +60,24 @@ func Probers(view *state.State, reports map[string]Report, iface, holder string)
 	// The candidates start after the holder and wrap around, which spreads the work over all nodes.
 	names := slices.Sorted(maps.Keys(reports))
 	start, _ := slices.BinarySearch(names, holder)
-	var hosts, witnesses []string
-	for _, name := range slices.Concat(names[start:], names[:start]) {
+	names = slices.Concat(names[start:], names[:start])
+	canProbe := func(name string) bool {
 		_, listens := reports[name].MissingHellos[iface]
 		hasNetwork := reports[name].Interfaces[iface] == "" && reports[name].IsolatedOn[iface] == 0
 		exchangesReports := canExchangeReports(name, reports[name], holder, reports[holder])
-		switch node := view.Nodes[name]; {
-		case name == holder || !listens || !hasNetwork || !exchangesReports || !node.Live():
-		case node.IsWitness():
-			witnesses = append(witnesses, name)
-		default:
-			hosts = append(hosts, name)
-		}
+		return name != holder && listens && hasNetwork && exchangesReports && view.Nodes[name].Live()
 	}
-
 	nearHolder := func(name string) bool { return ReceivesHellos(reports, iface, name, holder) }
 	alone := func(name string) bool {
 		return !slices.ContainsFunc(names, func(peer string) bool { return ReceivesHellos(reports, iface, name, peer) })
 	}
 	var probers []string
 	for _, qualifies := range []func(string) bool{nearHolder, alone} {
-		for _, name := range slices.Concat(hosts, witnesses) {
-			if len(probers) < probersPerAddress && qualifies(name) {
-				probers = append(probers, name)
+		for _, isWitness := range []bool{false, true} {
+			for _, name := range names {
+				if len(probers) < probersPerAddress && canProbe(name) && view.Nodes[name].IsWitness() == isWitness && qualifies(name) {
+					probers = append(probers, name)
+				}
 			}
 		}
 		if len(probers) > 0 {

@@ -166,7 +166,7 @@ func (c *change) finishHistory() {
 	for i, e := range c.events {
 		e.Seq = c.Index*maxEventsPerCommand + uint64(i)
 	}
-	all := limitPerSource(slices.Concat(c.History, c.events))
+	all := c.limitPerSource(slices.Concat(c.History, c.events))
 	limit := 1000 + 4*len(c.Groups) // A command that moves all groups must not displace all other events.
 	if excess := len(all) - limit; excess > 0 {
 		c.Forgotten = all[excess-1].Seq
@@ -180,22 +180,21 @@ const maxEventsPerSource = 100
 
 // limitPerSource removes the oldest automatic events of each node and group that has too many, so that one flapping
 // link cannot flush everything else out of the history. It modifies events.
-func limitPerSource(events []*Event) []*Event {
-	type source struct{ node, group string }
-	counts := map[source]int{}
+func (c *change) limitPerSource(events []*Event) []*Event {
+	// Every node does this for every event, and growing the maps would take most of the time.
+	byGroup, byNode := make(map[string]int, len(c.Groups)), make(map[string]int, len(c.Nodes))
 	for i, e := range slices.Backward(events) {
-		var from source
+		counts, source := byNode, e.Node
 		switch e.Kind {
 		case EventHolder, EventActive:
-			from.group = e.Group
+			counts, source = byGroup, e.Group
 		case EventLost, EventReturned, EventStarted, EventStopped, EventElected, EventPromoted, EventDemoted,
 			EventFailing, EventRecovered:
-			from.node = e.Node
 		default:
 			continue
 		}
-		counts[from]++
-		if counts[from] > maxEventsPerSource {
+		counts[source]++
+		if counts[source] > maxEventsPerSource {
 			events[i] = nil
 		}
 	}
