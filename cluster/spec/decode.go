@@ -91,7 +91,7 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, line int, v reflect.Val
 	if parse == nil {
 		parse = parserOf(v.Type())
 	}
-	switch err := checkCharacters(n); {
+	switch err := d.doc.checkCharacters(n); {
 	case err != nil:
 		d.doc.AddError(path, err)
 	case n.Style&yaml.TaggedStyle != 0:
@@ -164,7 +164,7 @@ func (d *decoder) decodeKind(n *yaml.Node, path string, v reflect.Value) {
 		})
 	case v.Kind() == reflect.Slice && len(n.Content) > maxListLength:
 		d.doc.Add(path, fmt.Sprintf("the list has %d elements", len(n.Content)),
-			fmt.Sprintf("use at most %d", maxListLength))
+			fmt.Sprintf("use fewer; a specification can have up to %d groups and %d addresses", MaxGroups, MaxAddresses))
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
 		for i, item := range n.Content {
@@ -208,9 +208,9 @@ func (d *decoder) pairs(n *yaml.Node, path string, f func(key, value *yaml.Node)
 		switch {
 		case key.Kind != yaml.ScalarNode || key.Tag == "!!null":
 			d.doc.Add(path, "a key is not a string", "write `key: value`")
-		case checkCharacters(key) != nil:
+		case d.doc.checkCharacters(key) != nil:
 			d.doc.lines[JoinKeys(path, key.Value)] = key.Line
-			d.doc.AddError(JoinKeys(path, key.Value), checkCharacters(key))
+			d.doc.AddError(JoinKeys(path, key.Value), d.doc.checkCharacters(key))
 		case isDuplicate:
 			d.doc.lines[JoinKeys(path, key.Value)] = key.Line
 			d.doc.Add(JoinKeys(path, key.Value), fmt.Sprintf("is also on line %d", first), "keep one of them")

@@ -19,6 +19,7 @@ import (
 func (r Rules) Marshal(v any) ([]byte, error) {
 	e := encoder{rules: r}
 	root := e.mapping("", nil, reflect.ValueOf(v).Elem(), 0)
+	quoteInvisible(root)
 	var b bytes.Buffer
 	writer := yaml.NewEncoder(&b)
 	writer.SetIndent(2)
@@ -26,7 +27,22 @@ func (r Rules) Marshal(v any) ([]byte, error) {
 	if err := errors.Join(e.err, writer.Encode(root)); err != nil {
 		return nil, fmt.Errorf("write YAML: %w", err)
 	}
-	return b.Bytes(), nil
+	// The encoder takes most invisible characters for printable ones.
+	var escapes []string
+	for c := range invisibleIn(b.String()) {
+		escapes = append(escapes, string(c), escape(c))
+	}
+	return []byte(strings.NewReplacer(escapes...).Replace(b.String())), nil
+}
+
+// quoteInvisible puts the scalars that have an invisible character in double quotes, the only style that has escapes.
+func quoteInvisible(n *yaml.Node) {
+	if strings.ContainsFunc(n.Value, IsInvisible) {
+		n.Style = yaml.DoubleQuotedStyle
+	}
+	for _, child := range n.Content {
+		quoteInvisible(child)
+	}
 }
 
 // encoder converts Go values to a YAML node tree and collects the errors.

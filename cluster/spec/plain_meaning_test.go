@@ -60,6 +60,15 @@ func TestAmbiguousFilesNameTheCause(t *testing.T) {
 	for _, tt := range []struct{ clean, typed, want string }{
 		{"\n  priority", "\n\u00a0\u00a0priority", "f:5: the line contains a no-break space (U+00A0)"},
 		{"eth0", "eth0\u200b", "f:3: groups[0].interface: the line contains a zero-width space (U+200B)"},
+		{`"0111"`, "\"0111\u200b\"", `f:12: groups[0].vrrp.auth_pass: the line contains a zero-width space (U+200B): retype it`},
+		{"guard: arp", "prepare: {path: /x, args: ['a\u00a0b']}", `or write \u00a0 in double quotes`},
+		{"- name", "-\tname", "f:2: a tab indents this line"},
+		{"  guard: arp\n", "  guard: arp\n\t\n", "f:9: invalid YAML, and the line contains a tab"},
+		{"guard: arp", "guard: arp # a\u2028b", "f:8: the line contains a line separator (U+2028)"},
+		{"guard: ", "guard\uff1a ", "f:8: invalid YAML, and the line contains U+FF1A"},
+		{"110", "\u2212110", "is not an integer: write decimal digits; it contains U+2212"},
+		{"groups:", "%YAML 1.2\n---\ngroups:", "f:1: the line is a YAML directive: remove it"},
+		{"[n1]", "[" + strings.Repeat("n,", maxListLength) + "n]", "1000 groups and 4000 addresses"},
 		{"eth0", "eth0\ufe0f", "an invisible character (U+FE0F)"},
 		{"eth0", "\u0435th0", `"\u0435th0" is not an interface name`},
 		{"eth0", "eth0\x1a", "f:3: the line contains a control character (U+001A)"},
@@ -77,6 +86,29 @@ func TestAmbiguousFilesNameTheCause(t *testing.T) {
 	} {
 		if _, err := Parse("f", []byte(strings.Replace(cleanFile, tt.clean, tt.typed, 1))); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%q: got %v, want %s", Short(tt.typed), err, tt.want)
+		}
+	}
+}
+
+// An escape shows the character, so it is meant. What `vipctl get` prints must therefore have one.
+func TestEscapedInvisibleCharactersAreKept(t *testing.T) {
+	want, err := Parse("f", []byte(strings.Replace(cleanFile, "guard: arp", `prepare: {path: /x, args: ["a\u200bb\U000e0001"]}`, 1)))
+	if err != nil || want.Groups[0].Prepare.Args[0] != "a\u200bb\U000e0001" {
+		t.Fatalf("got %+v, %v", want, err)
+	}
+	text, err := Marshal(want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Parse("f", text); err != nil || Compare(want, got).Changed {
+		t.Errorf("%s is read as %+v, %v", text, got, err)
+	}
+}
+
+func TestBadAddressOfAVirtualRouterIsOneProblem(t *testing.T) {
+	for clean, typed := range map[string]string{"10.9.0.100/24": "10.9.0.300/24", "eth0": "eth0\u200b"} {
+		if _, err := Parse("f", []byte(strings.Replace(cleanFile, clean, typed, 1))); err == nil || strings.Contains(err.Error(), "vrrp") {
+			t.Errorf("%q: got %v, want no problem with the vrrp section", typed, err)
 		}
 	}
 }

@@ -81,6 +81,8 @@ type Document struct {
 	lines    map[string]int // by key
 	problems Errors
 	failed   []string // keys that have a problem
+
+	invisible map[rune]bool // the invisible characters in the file
 }
 
 // Add reports a problem with the value at key, such as groups[0].name. If the key is absent, the line of its closest

@@ -2,6 +2,7 @@
 # `vipctl get` adds the key revision, with which `vipctl apply` detects changes that were made meanwhile.
 # A specification can have up to 1,000 groups, 4,000 addresses, 128 checks, and 1,024 routes and rules.
 # Its lists can have 100,000 elements in all, and the file 250,000 entries and 4 MiB.
+# Quotes do not change a value's type, and a number with a leading zero is decimal. An invisible character needs an escape: "\u00a0".
 
 # A group is a set of virtual IPs that always stay together on one node, the holder.
 groups:

@@ -16,12 +16,18 @@ import (
 
 var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
 
-// checkCharacters reports the characters of a scalar that the user cannot have meant. Quotes permit invisible and typographic ones.
-func checkCharacters(n *yaml.Node) error {
+// checkCharacters reports the characters of a scalar that the user cannot have meant. Quotes permit a typographic one. An invisible
+// one needs an escape. The parser has resolved those, so it counts as escaped if the file itself does not contain it.
+func (d *Document) checkCharacters(n *yaml.Node) error {
+	for _, c := range n.Value {
+		if IsInvisible(c) && d.invisible[c] {
+			return invisibleProblem(c)
+		}
+	}
 	if n.Style != 0 {
 		return checkDecoded(n.Value)
 	}
-	return cmp.Or(checkDecoded(n.Value), checkVisible(n.Value), checkQuote(n.Value))
+	return cmp.Or(checkDecoded(n.Value), checkQuote(n.Value))
 }
 
 // setScalar reads n into a string, a bool or an integer.
@@ -73,6 +79,9 @@ func mismatch(n *yaml.Node, v reflect.Value) error {
 	remedy := want.remedy
 	if v.Kind() == reflect.Struct {
 		remedy += "; known keys: " + strings.Join(fieldNames(v.Type()), ", ")
+	}
+	if suspect := suspectIn(n.Value); suspect != "" {
+		remedy += "; it contains " + suspect
 	}
 	return Problem{Text: fmt.Sprintf("%s is not %s", describe(n), want.name), Remedy: remedy}
 }

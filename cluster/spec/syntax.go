@@ -25,6 +25,7 @@ func (d *Document) parse(data []byte) (root *yaml.Node) {
 		d.Add("", fmt.Sprintf("the file has more than %d entries", maxYAMLEntries), fmt.Sprintf("use fewer values, and at most %d groups", MaxGroups))
 		return nil
 	}
+	d.invisible = invisibleIn(text)
 	for parser := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var document yaml.Node
 		switch err := parser.Decode(&document); {
@@ -56,25 +57,38 @@ func isBlank(doc *yaml.Node) bool {
 // addSyntaxError reports an error from the YAML parser. The most common cause is a character that looks like a space. It may be far
 // above the line that the parser names, so it is reported in preference.
 func (d *Document) addSyntaxError(text string, err error) {
-	i := 0
+	named := 1
+	message := strings.TrimPrefix(err.Error(), "yaml: ")
+	if _, scanErr := fmt.Sscanf(message, "line %d: ", &named); scanErr == nil {
+		_, message, _ = strings.Cut(message, ": ")
+	}
+	d.lines[""] = named
+	suspect := ""
+	number := 0
 	for line := range strings.Lines(text) {
-		i++
-		var tab error
-		if strings.HasPrefix(strings.TrimLeft(line, " "), "\t") && strings.TrimSpace(line) != "" {
-			tab = Problem{Text: "a tab indents this line", Remedy: "indent with spaces"}
-		}
+		number++
 		beforeComment, _, _ := strings.Cut(line, "#")
-		if cause := cmp.Or(tab, checkControl(line), checkVisible(beforeComment), checkDash(line)); cause != nil {
-			d.lines[""] = i
+		if cause := cmp.Or(checkStart(line), checkControl(line), checkVisible(beforeComment), checkDash(line)); cause != nil {
+			d.lines[""] = number
 			d.AddError("", cause)
 			return
 		}
+		// The parser often names the line before the one that it stumbles over.
+		if found := suspectIn(beforeComment); found != "" && suspect == "" && (number == named || number == named+1) {
+			d.lines[""] = number
+			suspect = ", and the line contains " + found
+		}
 	}
-	line := 1
-	message := strings.TrimPrefix(err.Error(), "yaml: ")
-	if _, scanErr := fmt.Sscanf(message, "line %d: ", &line); scanErr == nil {
-		_, message, _ = strings.Cut(message, ": ")
+	d.Add("", "invalid YAML"+suspect, message)
+}
+
+// checkStart returns a Problem if a line is indented with a tab, or is a directive for a version that the parser refuses.
+func checkStart(line string) error {
+	switch {
+	case strings.HasPrefix(strings.TrimLeft(line, " -"), "\t") && strings.TrimSpace(line) != "":
+		return Problem{Text: "a tab indents this line", Remedy: "indent with spaces"}
+	case strings.HasPrefix(line, "%YAML 1.2"):
+		return Problem{Text: "the line is a YAML directive", Remedy: "remove it"}
 	}
-	d.lines[""] = line
-	d.Add("", "invalid YAML", message)
+	return nil
 }

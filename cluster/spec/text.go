@@ -1,7 +1,9 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -20,7 +22,7 @@ func DecodeText(data []byte) (string, error) {
 // characterNames has the invisible characters that web pages and chats are most likely to add.
 var characterNames = map[rune]string{
 	'\u00a0': "a no-break space", '\u00ad': "a soft hyphen", '\u200b': "a zero-width space", '\u3000': "an ideographic space",
-	'\ufeff': "a byte order mark",
+	'\ufeff': "a byte order mark", '\u2028': "a line separator", '\u2029': "a paragraph separator",
 }
 
 // IsInvisible reports whether c is a non-ASCII space, a formatting character or a variation selector.
@@ -31,19 +33,48 @@ func IsInvisible(c rune) bool {
 // checkVisible returns a Problem that names the first invisible character of a text, if there is one.
 func checkVisible(text string) error {
 	for _, c := range text {
-		if !IsInvisible(c) {
-			continue
+		if IsInvisible(c) {
+			return invisibleProblem(c)
 		}
-		name, isKnown := characterNames[c]
-		if !isKnown {
-			name = "an invisible character"
-		}
-		return Problem{Text: fmt.Sprintf("the line contains %s (%U)", name, c), Remedy: "retype it; it was probably pasted from a web page"}
 	}
 	return nil
 }
 
-// checkControl returns a Problem that names the first control character of a line, which YAML does not allow even in a comment.
+func invisibleProblem(c rune) Problem {
+	return Problem{
+		Text:   fmt.Sprintf("the line contains %s (%U)", cmp.Or(characterNames[c], "an invisible character"), c),
+		Remedy: fmt.Sprintf("retype it if it was pasted from a web page, or write %s in double quotes", escape(c)),
+	}
+}
+
+// invisibleIn returns the invisible characters of a text.
+func invisibleIn(text string) map[rune]bool {
+	found := map[rune]bool{}
+	for _, c := range text {
+		if IsInvisible(c) {
+			found[c] = true
+		}
+	}
+	return found
+}
+
+// escape returns a non-ASCII character as YAML writes it within double quotes.
+func escape(c rune) string { return strings.Trim(strconv.QuoteRuneToASCII(c), "'") }
+
+// suspectIn names the first tab or non-ASCII character of a text, which is easily taken for another. It returns "" if there is none.
+func suspectIn(text string) string {
+	for _, c := range text {
+		switch {
+		case c == '\t':
+			return "a tab"
+		case c > unicode.MaxASCII:
+			return fmt.Sprintf("%#U", c)
+		}
+	}
+	return ""
+}
+
+// checkControl returns a Problem that names the first control character of a line. Those do harm even in a comment.
 func checkControl(line string) error {
 	for _, c := range line {
 		switch {
@@ -51,6 +82,8 @@ func checkControl(line string) error {
 			return Problem{Text: "the line contains a zero byte, as UTF-16 without a byte order mark or UTF-32 does", Remedy: "save the file as UTF-8"}
 		case unicode.IsControl(c) && !unicode.IsSpace(c):
 			return Problem{Text: fmt.Sprintf("the line contains a control character (%U)", c), Remedy: "delete it"}
+		case unicode.In(c, unicode.Zl, unicode.Zp): // YAML ends the line there.
+			return invisibleProblem(c)
 		}
 	}
 	return nil

@@ -12,6 +12,9 @@ import (
 
 // vrrp validates the vrrp section of a group.
 func (c *checker) vrrp(path string, g *state.Group) {
+	if group := strings.TrimSuffix(path, ".vrrp"); c.doc.Failed(group+".interface") || c.doc.Failed(group+".addresses") {
+		return // Most problems would merely follow from that one.
+	}
 	v := g.VRRP
 	list := g.Advertised()
 	if g.Interface == "" {

@@ -142,7 +142,7 @@ generations that scripts receive from then on are higher than those of both the 
   age -d vipd.backup.age | vipctl restore -`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name, text, err := c.read(args[0])
+			name, text, err := c.read(args[0], spec.MaxBackupSize+1<<10) // The header line comes on top.
 			if err != nil {
 				return err
 			}

@@ -10,6 +10,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/core/state"
+	"vipd/cluster/spec"
 )
 
 func (c *ctl) initCommand() *cobra.Command {
@@ -100,7 +101,7 @@ func (c *ctl) readTokenText(ctx context.Context, file string) (string, error) {
 		fmt.Fprint(c.stderr, "Join token: ")
 		return readLine(ctx, c.stdin), nil
 	}
-	_, text, err := c.read(file)
+	_, text, err := c.read(file, spec.MaxFileSize)
 	return string(text), err
 }
 

@@ -29,7 +29,7 @@ other's changes. A file without the line, for example from version control, is a
 
 Before it changes anything, and also with --dry-run, apply checks the new and changed groups against
 the hosts. It refuses:
-  - a group that no node could hold, for example because of a mistyped interface or a failing new check
+  - a group that no node could hold, because of a mistyped interface or, if it is served now, a failing new check
   - a new IPv4 address outside the subnets of its interface, or an address with a shorter prefix than its subnet
   - a new address that is a node's gateway, or that a host outside the cluster is using
   - a script that one of the group's nodes could not run
@@ -62,7 +62,7 @@ func (c *ctl) applyFile(cmd *cobra.Command, r api.ApplyRequest, force string) *c
 	var file string
 	var exitCode bool
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		name, text, err := c.read(file)
+		name, text, err := c.read(file, spec.MaxFileSize)
 		if err != nil {
 			return err
 		}
@@ -103,23 +103,20 @@ func applyFlags(cmd *cobra.Command, r *api.ApplyRequest, force string) {
 }
 
 func (c *ctl) readSpec(file string) (spec.Spec, error) {
-	name, text, err := c.read(file)
+	name, text, err := c.read(file, spec.MaxFileSize)
 	if err != nil {
 		return spec.Spec{}, err
 	}
 	return spec.Parse(name, text)
 }
 
-// maxInput limits the files that vipctl reads. The largest is a backup with its header line.
-const maxInput = spec.MaxBackupSize + 1<<10
-
-// read reads a file, or standard input for -, and returns its name for messages.
-func (c *ctl) read(file string) (name string, text []byte, err error) {
+// read reads up to limit bytes from a file, or from standard input for -, and returns its name for messages.
+func (c *ctl) read(file string, limit int) (name string, text []byte, err error) {
 	if file == "-" {
-		text, err = spec.ReadAll(c.stdin, maxInput)
+		text, err = spec.ReadAll(c.stdin, limit)
 		return "standard input", text, err
 	}
-	text, err = spec.ReadFile(file, maxInput)
+	text, err = spec.ReadFile(file, limit)
 	return file, text, err
 }
 
