@@ -23,6 +23,7 @@ func TestChecksThatNeedKeepalivedAreReported(t *testing.T) {
 	for _, command := range []string{
 		"killall -0 keepalived", "/usr/bin/pgrep keepalived", "systemctl is-active keepalived.service", "/usr/bin/test -e /run/keepalived.pid",
 		"/etc/init.d/keepalived status", "/usr/bin/pgrep -f /usr/sbin/keepalived", "/bin/sh -c 'ps ax | grep -q [k]eepalived'", dir + "/asks",
+		"/usr/bin/killall -0 /usr/sbin/keepalived", "/usr/bin/fuser -s /usr/sbin/keepalived",
 	} {
 		expect(t, importText(t, checking(command)), warning)
 	}
@@ -34,13 +35,16 @@ func TestChecksThatNeedKeepalivedAreReported(t *testing.T) {
 
 func TestShellSyntaxIsReportedAnywhere(t *testing.T) {
 	const warning = "keepalived uses no shell"
-	for _, rest := range []string{"a|grep b", "a;b", "a&&b", "a>/dev/null", "$(hostname)", "`hostname`", "a</etc/hosts", "$HOME/a", "/etc/hos*"} {
+	for _, rest := range []string{
+		"a|grep b", "a;b", "a&&b", "a>/dev/null", "$(hostname)", "`hostname`", "a</etc/hosts", "$HOME/a", "/etc/hos*",
+		"*.pid", "~/up", "~root", "{a,b}", "# remark", "$?", "$$", "/dev/sd[ab]", "/dev/sd?",
+	} {
 		expect(t, importText(t, checking("/bin/chk "+rest)), warning)
 	}
-	for _, command := range []string{"A=1 /bin/true", "! /bin/false", "exit 0", "[[ -d /run ]]", "command -v sh"} {
+	for _, command := range []string{"A=1 /bin/true", "! /bin/false", "exit 0", "[[ -d /run ]]", "command -v sh", "~/check"} {
 		expect(t, importText(t, checking(command)), warning)
 	}
-	for _, rest := range []string{"-c 'a|b'", "http://localhost/?a=1&b=2"} {
+	for _, rest := range []string{"-c 'a|b'", "http://localhost/?a=1&b=2", "http://[::1]/~a#b", "-w %{http_code}", "'*.pid'"} {
 		expect(t, importText(t, checking("/bin/chk "+rest)), "!"+warning)
 	}
 }

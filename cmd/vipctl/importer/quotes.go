@@ -79,7 +79,7 @@ func (r *reader) command(d *directive) (command, user []string, ok bool) {
 		return nil, nil, false
 	}
 	// A command that is no program is run by a shell after all, like that of keepalived's own sample.
-	if syntax := shellSyntax.FindString(quotedText.ReplaceAllString(line[1], "_")); syntax != "" && !strings.HasPrefix(line[1], "<") {
+	if syntax := findShellSyntax(line[1]); syntax != "" && !strings.HasPrefix(line[1], "<") {
 		r.warn(d.line, "keepalived uses no shell, so it passes %s as an argument to %s; "+
 			"write a script for the whole command", strings.TrimSpace(syntax), command[0])
 	}
@@ -89,9 +89,25 @@ func (r *reader) command(d *directive) (command, user []string, ok bool) {
 	return command, line[2:], true
 }
 
+// findShellSyntax returns a part of a command to which a shell would give a meaning, or "".
+func findShellSyntax(command string) string {
+	unquoted := quotedText.ReplaceAllString(command, "_")
+	if syntax := shellSyntax.FindString(unquoted); syntax != "" {
+		return syntax
+	}
+	for word := range strings.FieldsSeq(unquoted) {
+		if expandedWord.MatchString(word) && !strings.Contains(word, "://") {
+			return word
+		}
+	}
+	return ""
+}
+
 var (
-	// shellSyntax matches operators, redirections, substitutions and wildcards. An & within a word is more likely part of a URL.
-	shellSyntax = regexp.MustCompile(`\|\|?|&&|[12&]?>\S*|&(?:\s|$)|[;<` + "`" + `]|\$[({\w]\S*|/\S*\*\S*`)
+	// shellSyntax matches operators, redirections and substitutions. An & within a word is more likely part of a URL.
+	shellSyntax = regexp.MustCompile(`\|\|?|&&|[12&]?>\S*|&(?:\s|$)|[;<` + "`" + `]|\$[({\w?$@*#!]\S*`)
+	// expandedWord matches a home directory, a comment, a list in braces, and a wildcard that is unlikely to be a regular expression.
+	expandedWord = regexp.MustCompile(`^[~#*]|\{.*,.*\}|/.*[*?[]`)
 	// shellOnly matches a first word that only a shell understands: an assignment, a keyword, or a built-in command without a program.
 	shellOnly = regexp.MustCompile(`^(?:\w+=.*|[!.:({]|\[\[|if|for|while|until|case|exit|exec|eval|command|type|cd|source|export|set)$`)
 	// quotedText matches text to which a shell would give no meaning, or that is passed to a shell.

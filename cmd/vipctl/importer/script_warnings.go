@@ -35,8 +35,8 @@ func (m *merger) scripts() (files []File) {
 		for _, word := range p.allWords() {
 			if insecure.MatchString(filepath.Dir(word)) {
 				m.warn(line{},
-					"users other than root may be able to change %s, which runs with the privileges of "+
-						"script_user; move it to %s", word, defaultScripts)
+					"users other than root may be able to change %s, which is run or read with the privileges of "+
+						"script_user; move it to a directory that only root can change, such as %s", word, defaultScripts)
 			}
 		}
 		dir := filepath.Dir(p.script().Path)
@@ -66,7 +66,7 @@ var stopping = regexp.MustCompile(`\b(?:stop|kill|killall|pkill)\b.*\bkeepalived
 // needingKeepalived matches a command that looks for keepalived's process or unit, or reads a file that only keepalived writes.
 var needingKeepalived = regexp.MustCompile(`\b(?:killall(?: -q)* -(?:0|s ?0)|pkill -0|pidof|pgrep|ps|grep|is-active|status)\b.*` +
 	`(?:^|[^/\w-])keepalived(?:\.service)?(?:[^/\w.-]|$)|\b(?:service |init\.d/)keepalived status|\b(?:keepalived|vrrp)\.(?:pid|data|stats|json)\b` +
-	`|\b(?:pidof|pgrep|ps|grep)\b.*(?:bin/keepalived(?:[^/\w.-]|$)|\[k\]eepalived)`)
+	`|\b(?:killall(?: -q)* -(?:0|s ?0)|pkill -0|fuser|pidof|pgrep|ps|grep)\b.*(?:bin/keepalived(?:[^/\w.-]|$)|\[k\]eepalived)`)
 
 // warnIfNeedsKeepalived warns about a check that cannot work once keepalived has stopped.
 func (p *problems) warnIfNeedsKeepalived(c *check) {
