@@ -242,3 +242,21 @@ func TestStatusWaitsForTheFirstResultOfACheck(t *testing.T) {
 	s.vipctl(standby, "status", "--wait")
 	s.vipctl(standby, "move", "web", standby.Name)
 }
+
+// The service of a new group may be started later, but a script that cannot run is a mistake.
+func TestApplyRefusesACheckScriptThatCannotRun(t *testing.T) {
+	t.Parallel()
+	dir := scriptDir(t)
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 1, Config: "script_dirs: [" + dir + "]\n"}))
+	s.awaitHealthy()
+	g := harness.Group("web", web4.String()+"/24")
+	g.Checks = []state.CheckUse{{Name: "late"}}
+	checks := []state.Check{fastCheck("late", state.Check{Script: &state.ScriptCheck{Path: dir + "/late"}})}
+	request := api.ApplyRequest{Groups: []state.Group{g}, Checks: checks}
+	if _, err := api.Call(s.Wait(), s.Nodes[0].Client, request); err == nil || !strings.Contains(err.Error(), "cannot run it") {
+		t.Errorf("apply without the script: %v, want a refusal", err)
+	}
+	script(t, dir, "late", "exit 1")
+	_, err := api.Call(s.Wait(), s.Nodes[0].Client, request)
+	s.Must(err)
+}

@@ -50,10 +50,9 @@ func (h handler) queryHosts(
 	return facts
 }
 
-// preflightRequests returns a request for each running host, in order to check some new or changed groups and to run
-// the given checks once. It returns no requests if the groups need nothing that the current ones do not.
-func preflightRequests(view *state.State, groups []state.Group, checks []state.Check) map[string]wiring.PreflightRequest {
-	request := wiring.PreflightRequest{Checks: checks}
+// preflightRequests returns a request for each running host, in order to check some new or changed groups besides what request
+// has already. It returns no requests if the groups need nothing that the current ones do not.
+func preflightRequests(view *state.State, groups []state.Group, request wiring.PreflightRequest) map[string]wiring.PreflightRequest {
 	hasNewAddress := false
 	for _, g := range groups {
 		for _, address := range g.Addresses {
@@ -96,6 +95,27 @@ func newScripts(current, next *state.Group) map[string]*state.ScriptCheck {
 	return scripts
 }
 
+// newCheckScripts returns the paths of the scripts that the checks of a group run in after and do not run yet, by their key.
+func newCheckScripts(view, after *state.State, g *state.Group) map[string]string {
+	paths := checkScriptsOf(after, g)
+	if current := view.Groups[g.Name]; current != nil {
+		for _, old := range checkScriptsOf(view, current) {
+			maps.DeleteFunc(paths, func(_, path string) bool { return path == old })
+		}
+	}
+	return paths
+}
+
+func checkScriptsOf(view *state.State, g *state.Group) map[string]string {
+	paths := map[string]string{}
+	for i, use := range g.Checks {
+		if c := view.Checks[use.Name]; c != nil && c.Script != nil {
+			paths[fmt.Sprintf("checks[%d]", i)] = c.Script.Path
+		}
+	}
+	return paths
+}
+
 // review collects the problems of a proposed specification.
 type review struct {
 	view     *state.State  // the current state
@@ -115,7 +135,13 @@ func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 	}
 	r := review{view: view, changed: changedGroups(next, diff)}
 	checks := r.checksToTry(after)
-	requests := preflightRequests(view, r.changed, checks)
+	checkScripts := map[string]bool{}
+	for _, g := range r.changed {
+		for _, path := range newCheckScripts(view, after, &g) {
+			checkScripts[path] = true
+		}
+	}
+	requests := preflightRequests(view, r.changed, wiring.PreflightRequest{Checks: checks, Scripts: slices.Sorted(maps.Keys(checkScripts))})
 	for node, request := range requests {
 		request.Checks = slices.DeleteFunc(slices.Clone(checks), func(c state.Check) bool {
 			return !r.mayTry(after, &c, node, h.report(node).Holds)
@@ -141,7 +167,7 @@ func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 		ranking := placement.Rank(after, fitness, &g, holders)
 		r.checkCandidates(&g, ranking)
 		r.checkService(after, &g)
-		r.checkScripts(&g)
+		r.checkScripts(after, &g)
 		r.checkUnit(&g)
 		r.checkSubnets(&g)
 		if holder := cmp.Or(targets[g.Name], after.Assignments[g.Name].Holder); holder != "" {
@@ -240,9 +266,13 @@ func (r *review) usableInterfaces() (names []string) {
 }
 
 // checkScripts refuses a group with a new script that one of its nodes could not run.
-func (r *review) checkScripts(g *state.Group) {
+func (r *review) checkScripts(after *state.State, g *state.Group) {
+	paths := newCheckScripts(r.view, after, g)
 	for key, script := range newScripts(r.view.Groups[g.Name], g) {
-		r.refuseUnrunnable(g, key, func(host wiring.PreflightResult) string { return host.Scripts[script.Path] })
+		paths[key] = script.Path
+	}
+	for key, path := range paths {
+		r.refuseUnrunnable(g, key, func(host wiring.PreflightResult) string { return host.Scripts[path] })
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
+	"vipd/cluster/wiring"
 )
 
 // simulateTimeout bounds the CPU time that a simulation takes away from the daemon's real work.
@@ -26,7 +27,7 @@ func (h handler) Simulate(ctx context.Context, r api.SimulateRequest, _ api.Prog
 	view := h.Replica.View()
 	var hosts hostFacts
 	if r.Spec != nil {
-		hosts = h.queryHosts(ctx, view, preflightRequests(view, r.Spec.Normal().Groups, nil))
+		hosts = h.queryHosts(ctx, view, preflightRequests(view, r.Spec.Normal().Groups, wiring.PreflightRequest{}))
 	}
 	return simulate(ctx, view, r, hosts, h.fitnessIf)
 }
