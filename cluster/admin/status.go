@@ -95,6 +95,9 @@ func (h handler) explain(group string) (api.GroupStatus, error) {
 	}
 	status := status.Explain(in, group)
 	for _, e := range slices.Backward(in.State.History) {
+		if e.Group == group && e.Kind == state.EventHolder && e.From == "" {
+			break // Anything earlier is about a deleted group of the same name.
+		}
 		if e.Group == group && e.EndsOutage() && (e.Duration == 0 || e.Duration >= overview.Noticeable) {
 			status.LastOutage = withReasonText(e)
 			break

@@ -28,6 +28,22 @@ func TestHistoryIncludesTimeWithoutProber(t *testing.T) {
 	})
 }
 
+func TestNewGroupHasNoOutageOfItsNamesake(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		w.judgeOnlySafety()
+		a, b := w.Host("a"), w.Host("b")
+		w.Move("g1", a)
+		a.PowerOff()
+		w.Within(settleTimeout, "the outage is recorded", func() bool { return w.why(b, "g1").LastOutage != nil })
+		mustCall(b, api.ApplyRequest{Prune: true})
+		mustCall(b, api.ApplyRequest{Groups: groupsOf(w.setup)})
+		w.Sleep(2 * time.Second)
+		if last := w.why(b, "g1").LastOutage; last != nil {
+			w.Fail("the last outage of the new group is %q", overview.EventText(last))
+		}
+	})
+}
+
 // A group fails over to a host on which it was unreachable, and stays there until the other host is back to probe it.
 func TestHistoryIncludesFailoverIntoBlackhole(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
