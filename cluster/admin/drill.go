@@ -45,7 +45,8 @@ func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPla
 	}
 	current := status.Take(in)
 	i := slices.IndexFunc(current.Groups, func(g api.GroupStatus) bool { return g.Name == group })
-	if err := checkDrill(in, current, current.Groups[i]); err != nil {
+	risks, err := checkDrill(in, current, current.Groups[i])
+	if err != nil {
 		return api.DrillPlan{}, fmt.Errorf("drill refused: %w", err)
 	}
 
@@ -53,6 +54,7 @@ func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPla
 		Node:          current.Groups[i].Holder,
 		Duration:      drill.Duration(view.Profile),
 		CrashDowntime: view.Profile.FailoverTime(),
+		Risk:          describeOutages(risks),
 	}
 	during, afterwards, err := rehearse(ctx, in, plan.Node)
 	if err != nil {
@@ -79,32 +81,34 @@ func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPla
 	return plan, nil
 }
 
-// checkDrill returns an error unless a group is served and the cluster would survive the loss of its holder.
-func checkDrill(in status.Input, current api.Status, g api.GroupStatus) error {
+// checkDrill returns an error unless a group is served and the cluster would survive the loss of its holder. risks are the
+// predicted outages that only a drill can disprove.
+func checkDrill(in status.Input, current api.Status, g api.GroupStatus) (risks []api.Outage, err error) {
 	if running := in.State.Drill; running != nil {
-		return fmt.Errorf("%w on %s; it ends by itself", state.ErrDrillRunning, running.Node)
+		return nil, fmt.Errorf("%w on %s; it ends by itself", state.ErrDrillRunning, running.Node)
 	}
 	switch {
 	case current.FaultTolerance == nil:
-		return errors.New(current.Summary)
+		return nil, errors.New(current.Summary)
 	case g.State == api.GroupBackup:
-		return fmt.Errorf("a VRRP router outside the cluster is master of %s", g.Name)
+		return nil, fmt.Errorf("a VRRP router outside the cluster is master of %s", g.Name)
 	case !g.State.Up():
-		return fmt.Errorf("%s is %s; `vipctl why %[1]s` shows the reason", g.Name, g.State)
+		return nil, fmt.Errorf("%s is %s; `vipctl why %[1]s` shows the reason", g.Name, g.State)
 	case current.Conditions.Has(condition.DiskHung, g.Holder), current.Conditions.Has(condition.DiskFailed, g.Holder):
-		return fmt.Errorf("the disk of %s does not work, so that node would not learn of the drill in time", g.Holder)
+		return nil, fmt.Errorf("the disk of %s does not work, so that node would not learn of the drill in time", g.Holder)
 	}
 	// A service may just not listen on loopback, and only giving its host the group can show that.
 	isTestable := func(o api.Outage) bool { return strings.HasSuffix(o.Reason, status.FailsOnLoopback) }
-	if outages := slices.DeleteFunc(status.OutagesWithout(in, g.Holder, status.Crash), isTestable); len(outages) > 0 {
-		return fmt.Errorf("without %s, %s; `vipctl status` shows what to repair", g.Holder, describeOutages(outages))
+	risks = status.OutagesWithout(in, g.Holder, status.Crash)
+	if outages := slices.DeleteFunc(slices.Clone(risks), isTestable); len(outages) > 0 {
+		return nil, fmt.Errorf("without %s, %s; `vipctl status` shows what to repair", g.Holder, describeOutages(outages))
 	}
 	if in.State.Votes(g.Holder) && current.FaultTolerance.SpareVoters < 1 {
 		// The node keeps voting during a drill, so the drill would pass without testing what a crash would need.
-		return fmt.Errorf("without %s the remaining nodes %s, and a drill cannot rehearse the VRRP fallback",
+		return nil, fmt.Errorf("without %s the remaining nodes %s, and a drill cannot rehearse the VRRP fallback",
 			g.Holder, status.NoQuorum)
 	}
-	return nil
+	return risks, nil
 }
 
 func planFailover(spec *state.Group, g api.GroupStatus) api.PlannedFailover {

@@ -23,6 +23,8 @@ type DrillPlan struct {
 	// the host had lost power instead.
 	Downtime      time.Duration `json:"downtime"`
 	CrashDowntime time.Duration `json:"crash_downtime"`
+	// Risk describes the outage that status predicts, if only the drill can show whether the prediction is right.
+	Risk string `json:"risk,omitempty"`
 	// Groups lists everything that Node serves. One lease covers all of these groups, so they all fail over.
 	Groups []PlannedFailover `json:"groups"`
 	// OtherMoves lists the planned moves of other groups that follow, for example to restore the balance.

@@ -30,9 +30,11 @@ Clients notice a drill: open connections break. One lease covers everything that
 groups fail over. As in a partition, the holder's services are killed, and its release scripts run late.
 
 drill refuses to start if the cluster would not survive the failure of the holder, or if the node that is next in line
-has just failed to serve the group. Once it has started, it ends by itself, even if vipctl is interrupted. vipctl events
-marks the failover as a drill, and it does not count as flapping. Afterwards a group returns to its old holder only if
-it preempts.
+has just failed to serve the group. It only warns of a service that fails its check on that node's loopback address,
+because it may listen on the virtual IP alone.
+
+Once a drill has started, it ends by itself, even if vipctl is interrupted. vipctl events marks the failover as a drill,
+and it does not count as flapping. Afterwards a group returns to its old holder only if it preempts.
 
 The exit code is 0 if the drill passed, and 1 if it failed or was refused.`,
 		Example:           "  vipctl drill web\n  vipctl drill web --dry-run\n  vipctl drill web --yes -o json",
@@ -105,9 +107,14 @@ func drillPlanText(plan api.DrillPlan, p paint) string {
 		moves += fmt.Sprintf("  %s from %s to %s (%s)\n",
 			move.Group, cmp.Or(move.From, "no node"), cmp.Or(move.To, "no node"), move.Reason)
 	}
-	return fmt.Sprintf("%s will stop renewing its lease for %v, so everything that it holds will fail over:\n\n%s\n"+
+	text := fmt.Sprintf("%s will stop renewing its lease for %v, so everything that it holds will fail over:\n\n%s\n"+
 		"Expect about %s of downtime, plus the time that prepare and attach scripts take. Open connections will break.\n",
 		plan.Node, plan.Duration, moves, state.BriefDuration(plan.Downtime.Round(10*time.Millisecond)))
+	if plan.Risk != "" {
+		text += p.warn("warning: status expects that "+plan.Risk+".") + "\n" +
+			"Go on only if that service runs and merely does not listen on loopback. Otherwise clients fail for some seconds.\n"
+	}
+	return text
 }
 
 func drillResultText(r api.DrillResult, p paint) string {

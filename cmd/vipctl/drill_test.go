@@ -38,6 +38,7 @@ func passedDrill() api.DrillResult {
 func failedDrill() api.DrillResult {
 	result := passedDrill()
 	result.Passed = false
+	result.Plan.Risk = "web would be down, because the service of n2 fails its check on the loopback address"
 	result.Groups[1] = api.DrillFailover{Name: "web", Holder: "n1", Downtime: 2200 * time.Millisecond}
 	result.Hooks[0].Result = api.HookFailed
 	result.Hooks[0].Error = "exit status 32: mount: no such device"

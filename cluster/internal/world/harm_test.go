@@ -553,6 +553,9 @@ func TestDrillClearsAStandbyThatFailsOnLoopback(t *testing.T) {
 		a := w.Host("a")
 		w.Host("b").BindServiceToVIPs()
 		w.stays("g1", a, damping+placementTime)
+		if plan := mustCall(a, api.DrillPlanRequest{Group: "g1"}); !strings.Contains(plan.Risk, "the service of b fails") {
+			w.Fail("the plan %+v does not warn that the service may be down", plan)
+		}
 		if result, err := drillAt(a); err != nil || !result.Passed {
 			w.Fail("the drill ends with %+v, %v", result, err)
 		}
