@@ -96,6 +96,7 @@ func findShellSyntax(command string) string {
 		return syntax
 	}
 	for word := range strings.FieldsSeq(unquoted) {
+		// A URL matches no file, so a shell would pass its wildcards on too.
 		if expandedWord.MatchString(word) && !strings.Contains(word, "://") {
 			return word
 		}

@@ -64,9 +64,9 @@ var stopping = regexp.MustCompile(`\b(?:stop|kill|killall|pkill)\b.*\bkeepalived
 	`|\bkeepalived(?:\.service)?\b[^/].*\b(?:stop|kill)\b`)
 
 // needingKeepalived matches a command that looks for keepalived's process or unit, or reads a file that only keepalived writes.
-var needingKeepalived = regexp.MustCompile(`\b(?:killall(?: -q)* -(?:0|s ?0)|pkill -0|pidof|pgrep|ps|grep|is-active|status)\b.*` +
-	`(?:^|[^/\w-])keepalived(?:\.service)?(?:[^/\w.-]|$)|\b(?:service |init\.d/)keepalived status|\b(?:keepalived|vrrp)\.(?:pid|data|stats|json)\b` +
-	`|\b(?:killall(?: -q)* -(?:0|s ?0)|pkill -0|fuser|pidof|pgrep|ps|grep)\b.*(?:bin/keepalived(?:[^/\w.-]|$)|\[k\]eepalived)`)
+var needingKeepalived = regexp.MustCompile(`\b(?:killall(?: -q)* -(?:0|s ?0)|pkill -0|fuser|pidof|pgrep|ps|grep|is-active|status)\b.*` +
+	`(?:(?:^|[^/\w-]|bin/)keepalived(?:\.service)?(?:[^/\w.-]|$)|\[k\]eepalived)` +
+	`|\b(?:service |init\.d/)keepalived status|\b(?:keepalived|vrrp)\.(?:pid|data|stats|json)\b`)
 
 // warnIfNeedsKeepalived warns about a check that cannot work once keepalived has stopped.
 func (p *problems) warnIfNeedsKeepalived(c *check) {
