@@ -50,21 +50,21 @@ func (h handler) queryHosts(
 	return facts
 }
 
-// preflightRequests returns a request for each running host, in order to check some new or changed groups besides what request
-// has already. It returns no requests if the groups need nothing that the current ones do not.
-func preflightRequests(view *state.State, groups []state.Group, request wiring.PreflightRequest) map[string]wiring.PreflightRequest {
+// preflightRequests returns a request for each running host, in order to try some checks and some groups that are new or changed in
+// after. It returns no requests if the groups need nothing that the current ones do not.
+func preflightRequests(view, after *state.State, groups []state.Group, checks []state.Check) map[string]wiring.PreflightRequest {
+	request := wiring.PreflightRequest{Checks: checks}
 	hasNewAddress := false
 	for _, g := range groups {
 		for _, address := range g.Addresses {
 			hasNewAddress = hasNewAddress || isNewAddress(view, address)
 		}
-		for _, script := range newScripts(view.Groups[g.Name], &g) {
-			request.Scripts = append(request.Scripts, script.Path)
-		}
+		request.Scripts = slices.AppendSeq(request.Scripts, maps.Values(newScripts(view, after, &g)))
 		if g.Service != "" {
 			request.Units = append(request.Units, g.Service)
 		}
 	}
+	request.Scripts = slices.Compact(slices.Sorted(slices.Values(request.Scripts))) // Many groups may share a script.
 	requests := map[string]wiring.PreflightRequest{}
 	if hasNewAddress || len(request.Scripts)+len(request.Units)+len(request.Checks) > 0 {
 		for name := range view.Running() {
@@ -84,30 +84,22 @@ func isNewAddress(view *state.State, address state.Address) bool {
 	})
 }
 
-// newScripts returns the scripts of next that current does not have, by their key. current may be nil.
-func newScripts(current, next *state.Group) map[string]*state.ScriptCheck {
-	scripts := next.Scripts()
-	if current != nil {
-		for _, old := range current.Scripts() {
-			maps.DeleteFunc(scripts, func(_ string, s *state.ScriptCheck) bool { return s.Path == old.Path })
-		}
-	}
-	return scripts
-}
-
-// newCheckScripts returns the paths of the scripts that the checks of a group run in after and do not run yet, by their key.
-func newCheckScripts(view, after *state.State, g *state.Group) map[string]string {
-	paths := checkScriptsOf(after, g)
+// newScripts returns the paths of the scripts that a group or its checks run in after, but not yet in view, by their key.
+func newScripts(view, after *state.State, g *state.Group) map[string]string {
+	paths := scriptsOf(after, g)
 	if current := view.Groups[g.Name]; current != nil {
-		for _, old := range checkScriptsOf(view, current) {
+		for _, old := range scriptsOf(view, current) {
 			maps.DeleteFunc(paths, func(_, path string) bool { return path == old })
 		}
 	}
 	return paths
 }
 
-func checkScriptsOf(view *state.State, g *state.Group) map[string]string {
+func scriptsOf(view *state.State, g *state.Group) map[string]string {
 	paths := map[string]string{}
+	for key, script := range g.Scripts() {
+		paths[key] = script.Path
+	}
 	for i, use := range g.Checks {
 		if c := view.Checks[use.Name]; c != nil && c.Script != nil {
 			paths[fmt.Sprintf("checks[%d]", i)] = c.Script.Path
@@ -135,13 +127,7 @@ func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 	}
 	r := review{view: view, changed: changedGroups(next, diff)}
 	checks := r.checksToTry(after)
-	checkScripts := map[string]bool{}
-	for _, g := range r.changed {
-		for _, path := range newCheckScripts(view, after, &g) {
-			checkScripts[path] = true
-		}
-	}
-	requests := preflightRequests(view, r.changed, wiring.PreflightRequest{Checks: checks, Scripts: slices.Sorted(maps.Keys(checkScripts))})
+	requests := preflightRequests(view, after, r.changed, checks)
 	for node, request := range requests {
 		request.Checks = slices.DeleteFunc(slices.Clone(checks), func(c state.Check) bool {
 			return !r.mayTry(after, &c, node, h.report(node).Holds)
@@ -267,11 +253,7 @@ func (r *review) usableInterfaces() (names []string) {
 
 // checkScripts refuses a group with a new script that one of its nodes could not run.
 func (r *review) checkScripts(after *state.State, g *state.Group) {
-	paths := newCheckScripts(r.view, after, g)
-	for key, script := range newScripts(r.view.Groups[g.Name], g) {
-		paths[key] = script.Path
-	}
-	for key, path := range paths {
+	for key, path := range newScripts(r.view, after, g) {
 		r.refuseUnrunnable(g, key, func(host wiring.PreflightResult) string { return host.Scripts[path] })
 	}
 }

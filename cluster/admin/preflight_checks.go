@@ -38,9 +38,17 @@ func (r *review) mayTry(after *state.State, c *state.Check, node string, holds m
 	return slices.ContainsFunc(after.Catalog().ByCheck[c.Name], func(g *state.Group) bool {
 		// The service cannot work yet if it needs a new address, or if a new script or unit starts it.
 		current := r.view.Groups[g.Name]
-		isStarted := current != nil && len(newScripts(current, g)) == 0 && current.Service == g.Service
-		return isStarted && holds[g.Name] != 0 && c.Targets(g) == c.Targets(current)
+		return current != nil && !startsSomethingNew(current, g) && holds[g.Name] != 0 && c.Targets(g) == c.Targets(current)
 	})
+}
+
+// startsSomethingNew reports whether next has a unit, or a script of its own, that current does not have.
+func startsSomethingNew(current, next *state.Group) bool {
+	added := next.Scripts()
+	for _, old := range current.Scripts() {
+		maps.DeleteFunc(added, func(_ string, s *state.ScriptCheck) bool { return s.Path == old.Path })
+	}
+	return len(added) > 0 || current.Service != next.Service
 }
 
 // warnOfUnfinished names the checks that were tried without a result, because their timeout is longer than an operator waits.

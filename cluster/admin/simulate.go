@@ -13,7 +13,6 @@ import (
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/wiring"
 )
 
 // simulateTimeout bounds the CPU time that a simulation takes away from the daemon's real work.
@@ -27,7 +26,8 @@ func (h handler) Simulate(ctx context.Context, r api.SimulateRequest, _ api.Prog
 	view := h.Replica.View()
 	var hosts hostFacts
 	if r.Spec != nil {
-		hosts = h.queryHosts(ctx, view, preflightRequests(view, r.Spec.Normal().Groups, wiring.PreflightRequest{}))
+		// Of the hosts' facts, only their interfaces matter to placement, so the checks' new scripts need no inspection.
+		hosts = h.queryHosts(ctx, view, preflightRequests(view, view, r.Spec.Normal().Groups, nil))
 	}
 	return simulate(ctx, view, r, hosts, h.fitnessIf)
 }
