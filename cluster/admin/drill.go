@@ -250,7 +250,7 @@ func heldGeneration(in status.Input, node, group string) uint64 {
 func eventsOfDrill(view *state.State, d *state.Drill) []*state.Event {
 	events := d.Events(view)
 	// A move back by preemption has no fault as its cause, and comes after the drill. A preemption that takes a group from the
-	// silent node is the failover itself.
+	// drill's node is the failover itself.
 	return slices.DeleteFunc(slices.Clone(events), func(e *state.Event) bool {
 		return e.Kind == state.EventHolder && e.Why.Cause.IsPlanned() && e.From != d.Node
 	})

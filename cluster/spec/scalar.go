@@ -16,8 +16,9 @@ import (
 
 var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
 
-// checkCharacters reports the characters of a scalar that the user cannot have meant. Quotes permit a typographic one. An invisible
-// one needs an escape. The parser has resolved those, so it counts as escaped if the file itself does not contain it.
+// checkCharacters reports the characters of a scalar that the user cannot have meant. A typographic character is
+// permitted within quotes, and an invisible one only as an escape. The parser has already resolved the escapes, so an invisible
+// character counts as escaped if it does not occur in the file itself.
 func (d *Document) checkCharacters(n *yaml.Node) error {
 	for _, c := range n.Value {
 		if IsInvisible(c) && d.invisible[c] {

@@ -181,7 +181,7 @@ const maxEventsPerSource = 100
 // limitPerSource removes the oldest automatic events of each node and group that has too many, so that one flapping
 // link cannot flush everything else out of the history. It modifies events.
 func (c *change) limitPerSource(events []*Event) []*Event {
-	// Every node does this for every event, and growing the maps would take most of the time.
+	// The maps are sized in advance, because every node runs this for every event, and growing them would take most of the time.
 	byGroup, byNode := make(map[string]int, len(c.Groups)), make(map[string]int, len(c.Nodes))
 	for i, e := range slices.Backward(events) {
 		counts, source := byNode, e.Node
