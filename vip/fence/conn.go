@@ -64,11 +64,17 @@ type encodedRule struct {
 	expressions []byte
 }
 
-// dumpRules returns all rules of a table, and none if it does not exist. It leaves the expressions encoded, because
+// allChains makes dumpRules read a whole table.
+const allChains = ""
+
+// dumpRules returns the rules of a chain, and none if it does not exist. It leaves the expressions encoded, because
 // decoding them with the nftables library takes ten times as long.
-func (r *reader) dumpRules(table *nftables.Table) ([]encodedRule, error) {
+func (r *reader) dumpRules(table *nftables.Table, chain string) ([]encodedRule, error) {
 	ae := netlink.NewAttributeEncoder()
 	ae.String(unix.NFTA_RULE_TABLE, table.Name)
+	if chain != allChains {
+		ae.String(unix.NFTA_RULE_CHAIN, chain)
+	}
 	filter, err := ae.Encode()
 	if err != nil {
 		return nil, err

@@ -282,17 +282,14 @@ func (f *Fence) setAddresses(content addresses) {
 }
 
 // learnShape reads back the hooks that were just written. The rest of the shape is learned only once, so that a change by another
-// program cannot become part of it later.
+// program cannot become part of it later. No other goroutine may be changing the fence.
 func (f *Fence) learnShape(p patterns) error {
-	s, err := readOwnShape(&f.reader, f.tables, p)
+	s, err := readOwnShape(&f.reader, f.tables, p, f.shape.fixed)
 	if err != nil {
 		return err
 	}
 	f.addressesMu.Lock()
 	defer f.addressesMu.Unlock()
-	if f.shape.fixed != nil {
-		s.fixed = f.shape.fixed
-	}
 	f.shape = s
 	return nil
 }

@@ -26,7 +26,7 @@ func readShape(r *reader, tables []*table) (s shape, err error) {
 		if err := r.read(func(c *nftables.Conn) error { return s.fixed.addSetsAndChains(c, t) }); err != nil {
 			return shape{}, err
 		}
-		rules, err := r.dumpRules(t.nft)
+		rules, err := r.dumpRules(t.nft, allChains)
 		if err != nil {
 			return shape{}, fmt.Errorf("read the rules of table %s: %w", t.nft.Name, err)
 		}
@@ -37,26 +37,46 @@ func readShape(r *reader, tables []*table) (s shape, err error) {
 			if slices.ContainsFunc(hooks, func(h hook) bool { return h.name == rule.chain }) {
 				part = &s.hookRules
 			}
-			part.add("rule in chain %s with hash %x", rule.chain, sha256.Sum224(rule.expressions))
+			part.addRule(rule)
 		}
 	}
 	return s, nil
 }
 
-// readOwnShape reads the shape of tables whose hooks this process has just written. It returns ErrGone if another program has added
-// or removed rules since, because the result would then make a broken fence look right.
-func readOwnShape(r *reader, tables []*table, p patterns) (shape, error) {
-	written := 0
+// readOwnHooks reads the rules of the hooks that this process has just written, in the order of readShape. They are a small part of
+// the tables. It returns ErrGone if another program has added or removed rules since, because the result would then make a broken
+// fence look right.
+func readOwnHooks(r *reader, tables []*table, p patterns) (found lines, err error) {
 	for _, t := range tables {
-		for _, h := range t.hooks(p) {
-			written += len(h.rules)
+		hooks := t.hooks(p)
+		slices.SortFunc(hooks, func(a, b hook) int { return cmp.Compare(a.name, b.name) })
+		for _, h := range hooks {
+			rules, err := r.dumpRules(t.nft, h.name)
+			if err != nil {
+				return nil, fmt.Errorf("read the rules of chain %s: %w", h.name, err)
+			}
+			if len(rules) != len(h.rules) {
+				return nil, fmt.Errorf("chain %s has %d rules instead of %d: %w", h.name, len(rules), len(h.rules), ErrGone)
+			}
+			for _, rule := range rules {
+				found.addRule(rule)
+			}
 		}
 	}
-	s, err := readShape(r, tables)
-	if err == nil && len(s.hookRules) != written {
-		return shape{}, fmt.Errorf("the base chains have %d rules instead of %d: %w", len(s.hookRules), written, ErrGone)
+	return found, nil
+}
+
+// readOwnShape returns the shape of tables whose hooks this process has just written. It reads the fixed part only if that is nil.
+func readOwnShape(r *reader, tables []*table, p patterns, fixed lines) (shape, error) {
+	if fixed == nil {
+		whole, err := readShape(r, tables)
+		if err != nil {
+			return shape{}, err
+		}
+		fixed = whole.fixed
 	}
-	return s, err
+	hookRules, err := readOwnHooks(r, tables, p)
+	return shape{hookRules: hookRules, fixed: fixed}, err
 }
 
 // sampleShape returns the shape that this version's tables have on this kernel. It creates a pair of tables that guard
@@ -66,7 +86,7 @@ func sampleShape(r *reader, w *writer, p patterns) (shape, error) {
 	if err := createTables(w, sample, addresses{}, p); err != nil {
 		return shape{}, fmt.Errorf("create tables to compare with: %w", err)
 	}
-	s, err := readOwnShape(r, sample, p)
+	s, err := readOwnShape(r, sample, p, nil)
 	return s, errors.Join(err, removeTables(sample))
 }
 
@@ -76,6 +96,10 @@ func (s shape) check(expected shape) error {
 }
 
 func (l *lines) add(format string, args ...any) { *l = append(*l, fmt.Sprintf(format, args...)) }
+
+func (l *lines) addRule(rule encodedRule) {
+	l.add("rule in chain %s with hash %x", rule.chain, sha256.Sum224(rule.expressions))
+}
 
 func (l *lines) addSetsAndChains(c *nftables.Conn, t *table) error {
 	found, sets, err := t.find(c)
