@@ -1,6 +1,7 @@
 package world
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -26,6 +27,30 @@ func TestHistoryIncludesTimeWithoutProber(t *testing.T) {
 		w.Within(settleTimeout, "the standby takes over", func() bool { return standby.Holds("g1") })
 		w.expectDowntime(standby, time.Since(began))
 	})
+}
+
+// The standby cannot see the holder serve, but the witness can, so that time is no outage.
+func TestHistoryExcludesTimeBehindCutPath(t *testing.T) {
+	for name, leave := range map[string]func(w *World, holder, standby *Host){
+		"move":       func(w *World, _, standby *Host) { w.Move("g1", standby) },
+		"power loss": func(_ *World, holder, _ *Host) { holder.PowerOff() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, pairWithWitness, func(w *World) {
+				holder := w.Holder("g1")
+				standby := w.Hosts(holder, w.Host("c"))[0]
+				w.CutPath(holder, standby)
+				w.Sleep(time.Minute)
+				began := time.Now()
+				leave(w, holder, standby)
+				w.Sleep(statusDelay)
+				moves := slices.DeleteFunc(eventsAt(standby, began), func(e *state.Event) bool { return e.Kind != state.EventHolder })
+				if len(moves) != 1 || moves[0].Duration > 2*failoverTime {
+					w.Fail("the history has %d moves, and the first is %q", len(moves), overview.EventText(moves[0]))
+				}
+			})
+		})
+	}
 }
 
 func TestNewGroupHasNoOutageOfItsNamesake(t *testing.T) {

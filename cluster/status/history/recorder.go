@@ -239,7 +239,8 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 // downtime returns an upper bound on the length of an outage, or zero if none is known. t is the takeover that ended
 // it, or zero.
 func downtime(view *state.State, ended outage, t serving.Takeover) time.Duration {
-	if ended.after.holder == "" || t.After.Why.Cause == state.VMPaused { // A paused machine's clock has stood still.
+	// A paused machine's clock has stood still.
+	if ended.after.holder == "" || ended.after.outlastedSight || t.After.Why.Cause == state.VMPaused {
 		return 0
 	}
 	length := ended.endedAt.Sub(ended.after.until)

@@ -20,9 +20,10 @@ type timeline struct {
 type period struct {
 	holder string
 	// from is the earliest time at which the period can have begun. It is zero if this process does not know one.
-	from, until uptime.Instant
-	isOrderly   bool // the holder handed the group over, and nothing had failed
-	hadClients  bool // a service check has passed from another host
+	from, until    uptime.Instant
+	isOrderly      bool // the holder handed the group over, and nothing had failed
+	hadClients     bool // a service check has passed from another host
+	outlastedSight bool // the holder went on where this node could not see it, so until may be far too early
 }
 
 // outage is the time from the end of a period until this node served the group's clients.
@@ -76,6 +77,7 @@ func (t *timeline) follow(
 		t.last.until = now
 		t.last.isOrderly = true
 	}
+	t.last.outlastedSight = t.last.outlastedSight || (service.IsOutOfSight && service.Holder == t.last.holder)
 	t.last.shorten(services, group, now)
 }
 
