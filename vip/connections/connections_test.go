@@ -200,6 +200,24 @@ func TestTickleResetsWaitingClients(t *testing.T) {
 	}
 }
 
+// The client's socket has a route that leads to the previous holder.
+func TestClientOnTheNewHolderIsReset(t *testing.T) {
+	forEachFamily(t, func(l *tcpLab) {
+		dialed, _ := l.connect(l.virtual)
+		list := l.find(10)
+		l.nft("table inet dead { chain input { type filter hook input priority 0; policy drop; }; }")
+		l.onClient(func() {
+			nstest.IP(l, "address add "+netip.PrefixFrom(l.virtual, l.virtual.BitLen()).String()+" dev eth0 nodad noprefixroute")
+			_, err := ForgetStreams(l.Context(), map[netip.Addr]Stale{l.virtual: Untranslated})
+			l.must(err)
+			l.must(Tickle(l.Context(), "eth0", list))
+		})
+		if err := l.read(dialed); !errors.Is(err, syscall.ECONNRESET) {
+			l.Errorf("the client got %v, want a reset", err)
+		}
+	})
+}
+
 // Right after an IPv6 address has been added, the host can send from it but cannot receive the reply to a neighbour
 // solicitation. A tickle at that moment would cut the client off until the next solicitation.
 func TestTickleWaitsUntilTheAddressReceives(t *testing.T) {

@@ -36,8 +36,8 @@ const (
 )
 
 const (
-	flowsPerBurst     = 200
-	deletionsPerBurst = 50
+	flowsPerBurst    = 200
+	requestsPerBurst = 50
 	// maxFilteredDumps limits the IPv4 addresses that get a filtered dump each. Every dump scans the whole table, so more share one.
 	maxFilteredDumps = 4
 )
@@ -90,6 +90,8 @@ func bigEndian(b []byte) (n uint32) {
 func (f flow) tcpState() int {
 	return nested(nested(f.attributes[nl.CTA_PROTOINFO])[nl.CTA_PROTOINFO_TCP]).Number(nl.CTA_PROTOINFO_TCP_STATE)
 }
+
+func (f flow) zone() uint16 { return uint16(bigEndian(f.attributes[nl.CTA_ZONE])) }
 
 // eachFlow calls visit for the flows of a protocol that lead to one of the addresses and have the given bits in their status.
 func eachFlow(ctx context.Context, protocol uint8, addresses []netip.Addr, status uint32, visit func(flow)) error {
@@ -166,7 +168,7 @@ func deleteFlows(ctx context.Context, requests []*nl.NetlinkRequest) (count int,
 		return 0, fmt.Errorf("open a conntrack socket: %w", err)
 	}
 	defer conntrack.close()
-	pace := pacer{perBurst: deletionsPerBurst}
+	pace := pacer{perBurst: requestsPerBurst}
 	for _, request := range requests {
 		if err := conntrack.execute(request); err == nil {
 			count++
@@ -180,13 +182,23 @@ func deleteFlows(ctx context.Context, requests []*nl.NetlinkRequest) (count int,
 	return count, nil
 }
 
+// lookupRequest fails unless the default zone has an entry for the TCP segments from one end to another.
+func lookupRequest(from, to netip.AddrPort) *nl.NetlinkRequest {
+	request := conntrackRequest(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_ACK, from.Addr()) // Nothing else ends the reply.
+	request.AddData(tcpTuple(nl.CTA_TUPLE_ORIG, from, to)) // The kernel searches both directions.
+	return request
+}
+
 // admitRequest creates the entry of an established TCP connection without NAT, unless the connection has one. The entry accepts any
 // sequence number, and lasts for one second.
-func admitRequest(client, server netip.AddrPort) *nl.NetlinkRequest {
+func admitRequest(client, server netip.AddrPort, zone uint16) *nl.NetlinkRequest {
 	const beLiberal = 0x08
 	request := conntrackRequest(nl.IPCTNL_MSG_CT_NEW, unix.NLM_F_ACK|unix.NLM_F_CREATE|unix.NLM_F_EXCL, server.Addr())
 	request.AddData(tcpTuple(nl.CTA_TUPLE_ORIG, client, server))
 	request.AddData(tcpTuple(nl.CTA_TUPLE_REPLY, server, client))
+	if zone != 0 { // A kernel without zones refuses the attribute.
+		request.AddData(nl.NewRtAttr(nl.CTA_ZONE, nl.BEUint16Attr(zone)))
+	}
 	request.AddData(nl.NewRtAttr(nl.CTA_TIMEOUT, nl.BEUint32Attr(1)))
 	request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(statusConfirmed|statusReplied|statusFixedTimeout)))
 	info := nestedAttribute(nl.CTA_PROTOINFO)

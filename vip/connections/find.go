@@ -2,6 +2,7 @@ package connections
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 
 	"github.com/vishvananda/netlink/nl"
@@ -14,7 +15,7 @@ import (
 func Find(ctx context.Context, addresses []netip.Addr, limit int) (map[netip.Addr]List, error) {
 	lists := map[netip.Addr]List{}
 	found := 0
-	add := func(local, peer netip.AddrPort, isTranslated bool) {
+	add := func(local, peer netip.AddrPort, translated *flow) {
 		if found == limit {
 			return
 		}
@@ -22,18 +23,51 @@ func Find(ctx context.Context, addresses []netip.Addr, limit int) (map[netip.Add
 		list := lists[local.Addr()]
 		list.Local = local.Addr()
 		list.Add(local.Port(), peer)
-		if isTranslated {
+		if translated != nil {
 			list.Translated++
+			list.Zone = translated.zone()
 		}
 		lists[local.Addr()] = list
 	}
-	if err := eachSocket(ctx, addresses, func(s socket) { add(s.local(), s.peer(), false) }); err != nil || !usesConntrack() {
+	if err := eachSocket(ctx, addresses, func(s socket) { add(s.local(), s.peer(), nil) }); err != nil || !usesConntrack() {
 		return lists, err
 	}
-	return lists, eachFlow(ctx, unix.IPPROTO_TCP, addresses, statusDNAT|statusReplied, func(f flow) {
+	err := eachFlow(ctx, unix.IPPROTO_TCP, addresses, statusDNAT|statusReplied, func(f flow) {
 		if state := f.tcpState(); state >= nl.TCP_CONNTRACK_ESTABLISHED && state <= nl.TCP_CONNTRACK_CLOSE_WAIT {
-			add(f.server, f.client, true)
+			add(f.server, f.client, &f)
 		}
+	})
+	if err != nil || len(lists) == 0 {
+		return lists, err
+	}
+	return lists, findZones(ctx, lists)
+}
+
+// findZones sets the zone of the lists that have only sockets. Few hosts use zones, so it scans the table only for the addresses
+// whose first connection is missing from the default one.
+func findZones(ctx context.Context, lists map[netip.Addr]List) error {
+	conntrack, err := openSession(unix.NETLINK_NETFILTER)
+	if err != nil {
+		return fmt.Errorf("open a conntrack socket: %w", err)
+	}
+	defer conntrack.close()
+	var elsewhere []netip.Addr
+	pace := pacer{perBurst: requestsPerBurst}
+	for ip, list := range lists {
+		for port, peer := range list.All() {
+			if list.Translated == 0 && conntrack.execute(lookupRequest(netip.AddrPortFrom(ip, port), peer)) != nil {
+				elsewhere = append(elsewhere, ip)
+			}
+			break
+		}
+		if err := pace.step(ctx); err != nil {
+			return err
+		}
+	}
+	return eachFlow(ctx, unix.IPPROTO_TCP, elsewhere, statusReplied, func(f flow) {
+		list := lists[f.server.Addr()]
+		list.Zone = f.zone()
+		lists[list.Local] = list
 	})
 }
 

@@ -15,6 +15,8 @@ type List struct {
 	// Translated is the number of connections, at the end of the list, whose destination the host translates. Their server may be
 	// another machine, on which they can survive.
 	Translated int `json:"translated,omitempty"`
+	// Zone is the conntrack zone of the connections. If they are in several, it is one of those.
+	Zone uint16 `json:"zone,omitempty"`
 }
 
 // portsSize is the size of the two ports at the start of a record.
@@ -54,7 +56,7 @@ func (l List) Split(n int) (parts []List) {
 	}
 	after := l.Len()
 	for records := range slices.Chunk(l.Records, n*l.recordSize()) {
-		part := List{Local: l.Local, Records: records}
+		part := List{Local: l.Local, Records: records, Zone: l.Zone}
 		after -= part.Len()
 		part.Translated = min(max(l.Translated-after, 0), part.Len())
 		parts = append(parts, part)

@@ -168,6 +168,13 @@ var (
 			l.addRule("filter", "prerouting", "meta l4proto tcp ct state invalid drop")
 			l.sysctl("netfilter/nf_conntrack_tcp_loose", "0")
 		},
+		"conntrack zone": func(l *natLab) {
+			l.nft(`table inet zones {
+				chain in { type filter hook prerouting priority raw; ct zone set 5; }
+				chain out { type filter hook output priority raw; ct zone set 5; }
+			}`)
+			l.addRule("filter", "output", "meta l4proto tcp ct state != established drop")
+		},
 	}
 )
 

@@ -2,11 +2,11 @@ package connections
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/netip"
 	"slices"
 
-	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 )
@@ -28,30 +28,20 @@ func (s Stale) includes(f flow) bool {
 
 // ForgetStreams deletes conntrack entries of UDP streams to addresses, and returns their number. The kernel applies its NAT rules only
 // to the first packet of a stream, and keeps the result for as long as packets follow. Streams that come from an address, or are
-// translated to come from it, stay.
+// translated to come from it, stay. The host's own sockets also forget their routes to the addresses that have arrived.
 func ForgetStreams(ctx context.Context, stale map[netip.Addr]Stale) (count int, err error) {
+	routesErr := routeToArrivals(ctx, stale)
 	if !usesConntrack() {
-		return 0, nil
+		return 0, routesErr
 	}
-	awaitLocalRoutes(ctx, stale)
 	var requests []*nl.NetlinkRequest
 	err = eachFlow(ctx, unix.IPPROTO_UDP, slices.Collect(maps.Keys(stale)), 0, func(f flow) {
 		if stale[f.server.Addr()].includes(f) {
 			requests = append(requests, f.deleteRequest())
 		}
 	})
-	if err != nil {
-		return 0, err
+	if err == nil {
+		count, err = deleteFlows(ctx, requests)
 	}
-	return deleteFlows(ctx, requests)
-}
-
-// awaitLocalRoutes waits for the IPv6 addresses that the host has just got. Until then, a NAT rule for local addresses would not match.
-func awaitLocalRoutes(ctx context.Context, stale map[netip.Addr]Stale) {
-	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_V6) // Most streams follow even without the wait.
-	for _, a := range addresses {
-		if ip, _ := netip.AddrFromSlice(a.IP); stale[ip] != AllStreams {
-			_ = awaitLocalRoute(ctx, ip, a.LinkIndex)
-		}
-	}
+	return count, errors.Join(err, routesErr)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/net/bpf"
@@ -20,9 +19,6 @@ const (
 
 	// sendBuffer has room for the segments that wait for neighbour discovery, which takes seconds if a peer is gone.
 	sendBuffer = 4 << 20
-
-	// localRouteTimeout is how long the kernel may take to finish adding an IPv6 address.
-	localRouteTimeout = time.Second
 
 	tcpHeaderSize = 20
 	flagSYN       = 0x02
@@ -63,7 +59,7 @@ func Tickle(ctx context.Context, interfaceName string, list List) error {
 		}
 		defer conntrack.close()
 		// The request fails if the connection has an entry, as from conntrackd. Without one, most firewalls pass the tickle too.
-		admit = func(peer, local netip.AddrPort) { _ = conntrack.execute(admitRequest(peer, local)) }
+		admit = func(peer, local netip.AddrPort) { _ = conntrack.execute(admitRequest(peer, local, list.Zone)) }
 	}
 
 	pace := pacer{perBurst: ticklesPerBurst}
@@ -81,30 +77,6 @@ func Tickle(ctx context.Context, interfaceName string, list List) error {
 		}
 	}
 	return nil
-}
-
-// awaitLocalRoute waits until the host receives packets for one of its addresses.
-//
-// Linux adds the local route of an IPv6 address from a work queue, even without duplicate address detection. A segment that
-// is sent earlier causes a neighbour solicitation from the address, and the host drops the reply. All traffic to that
-// neighbour, which may be the gateway, would then wait a second for the next solicitation.
-func awaitLocalRoute(ctx context.Context, local netip.Addr, linkIndex int) error {
-	if local.Is4() {
-		return nil
-	}
-	isLocal := func(r netlink.Route) bool { return r.Type == unix.RTN_LOCAL }
-	for deadline := time.Now().Add(localRouteTimeout); time.Now().Before(deadline); {
-		// The lookup fails while no route at all covers the address.
-		routes, _ := netlink.RouteGetWithOptions(local.AsSlice(), &netlink.RouteGetOptions{OifIndex: linkIndex})
-		if slices.ContainsFunc(routes, isLocal) {
-			return nil
-		}
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		time.Sleep(rest)
-	}
-	return fmt.Errorf("the kernel has no local route for %s", local)
 }
 
 // openSender opens a raw TCP socket that sends from a local address and receives nothing.
@@ -129,25 +101,23 @@ func configureSender(fd int, local netip.Addr, link netlink.Link) error {
 		return err
 	}
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, sendBuffer) // A user namespace may not do this.
-	if vrf := vrfOf(link); vrf != "" {
-		if err := unix.BindToDevice(fd, vrf); err != nil {
+	if vrf := vrfOf(link); vrf != nil {
+		if err := unix.BindToDevice(fd, vrf.Name); err != nil {
 			return err
 		}
 	}
 	return unix.Bind(fd, socketAddress(local, link))
 }
 
-// vrfOf returns the name of the VRF that an interface is or belongs to, or "".
-func vrfOf(link netlink.Link) string {
+// vrfOf returns the VRF that an interface is or belongs to, or nil.
+func vrfOf(link netlink.Link) *netlink.Vrf {
 	if index := link.Attrs().MasterIndex; index != 0 {
 		if master, err := netlink.LinkByIndex(index); err == nil {
 			link = master
 		}
 	}
-	if vrf, ok := link.(*netlink.Vrf); ok {
-		return vrf.Name
-	}
-	return ""
+	vrf, _ := link.(*netlink.Vrf)
+	return vrf
 }
 
 // socketAddress converts an IP address. The kernel uses the interface only for link-local IPv6 addresses.

@@ -145,7 +145,8 @@ func (p *Publisher) list(ctx context.Context, cluster health.Cluster, served map
 			p.entries[ip] = e
 		}
 		if err == nil && !bytes.Equal(e.list.Records, lists[ip].Records) {
-			e.list.Records, e.list.Translated = lists[ip].Records, lists[ip].Translated
+			e.list = lists[ip]
+			e.list.Local = ip // An address without connections has no list.
 			e.sentTo = nil
 		}
 		e.servedAt, e.isReleased = released[view.GroupOf(ip).Name]
