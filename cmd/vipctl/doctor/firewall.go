@@ -23,6 +23,7 @@ type packet struct {
 	isReply    bool   // it comes from the port of a connection's server
 	isReset    bool   // it belongs to an established connection, but has no socket
 	sourcePort uint16 // 0: unknown, as for port
+	tcpFlags   byte   // 0: unknown
 
 	own, peer netip.Addr // the addresses of the two ends, if the peer is known
 	perPeer   []packet   // if it is not, the same packet for each peer

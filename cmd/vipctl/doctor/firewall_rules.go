@@ -224,6 +224,9 @@ func (p packet) load(e expr.Any, registers map[uint32][]byte) {
 		if e.Base == expr.PayloadBaseTransportHeader && e.Offset == 0 && e.Len == 4 && hasPorts && p.sourcePort != 0 && p.port != 0 {
 			registers[e.DestRegister] = binary.BigEndian.AppendUint32(nil, uint32(p.sourcePort)<<16|uint32(p.port))
 		}
+		if e.Base == expr.PayloadBaseTransportHeader && e.Offset == tcpFlagsOffset && e.Len == 1 && p.tcpFlags != 0 {
+			registers[e.DestRegister] = []byte{p.tcpFlags}
+		}
 		isIPv4Protocol := e.Base == expr.PayloadBaseNetworkHeader && e.Offset == 9 && e.Len == 1
 		if isIPv4Protocol && !p.ipv6 {
 			registers[e.DestRegister] = []byte{p.protocol}

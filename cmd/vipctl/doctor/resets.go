@@ -15,6 +15,13 @@ import (
 // unusedPort is a port that no rule names, like that of a client.
 const unusedPort = 4
 
+// The flags of a TCP header.
+const (
+	tcpFlagsOffset = 13
+	flagRST        = 0x04
+	flagACK        = 0x10
+)
+
 // checkResets finds the chains that keep this host from resetting the previous holder's TCP connections.
 func (h Host) checkResets(context.Context) (found []Finding) {
 	conn, err := nftables.New()
@@ -32,9 +39,9 @@ func (h Host) checkResets(context.Context) (found []Finding) {
 		case c.Hooknum == nil:
 			continue
 		case *c.Hooknum == *nftables.ChainHookOutput:
-			reset.sourcePort, reset.port = servicePort, unusedPort
+			reset.sourcePort, reset.port, reset.tcpFlags = servicePort, unusedPort, flagRST
 		case *c.Hooknum == *nftables.ChainHookInput:
-			reset.sourcePort, reset.port = unusedPort, servicePort
+			reset.sourcePort, reset.port, reset.tcpFlags = unusedPort, servicePort, flagACK
 		default:
 			continue
 		}

@@ -26,16 +26,19 @@ func TestRulesThatDropResets(t *testing.T) {
 	}
 	const redirect = "; nft 'table ip n { chain c { type nat hook prerouting priority -100; tcp dport 80 redirect to 8080; }; }'"
 	for command, wantFinding := range map[string]bool{
-		output("ct state established accept"):                      false,
-		output("ct state established accept") + redirect:           false,
-		output("tcp sport 8080 accept"):                            false,
-		output("tcp sport 8080 accept") + redirect:                 true,
-		output("meta skuid 33 accept; tcp dport 7956-7957 accept"): true,
+		output("ct state established accept"):                               false,
+		output("ct state established accept") + redirect:                    false,
+		output("tcp flags rst drop; ct state established accept"):           true,
+		output("tcp flags syn / syn,ack drop; ct state established accept"): false,
+		output("tcp sport 8080 accept"):                                     false,
+		output("tcp sport 8080 accept") + redirect:                          true,
+		output("meta skuid 33 accept; tcp dport 7956-7957 accept"):          true,
 
 		"iptables-nft -P OUTPUT DROP; iptables-nft -A OUTPUT -p tcp --dport 7956:7957 -j ACCEPT":           true,
 		"iptables-nft -P INPUT DROP; iptables-nft -A INPUT -p tcp --dport 8080 -j ACCEPT":                  false,
 		"iptables-nft -P INPUT DROP; iptables-nft -A INPUT -p tcp --dport 8080 -j ACCEPT" + redirect:       true,
 		"iptables-nft -P OUTPUT DROP; iptables-nft -A OUTPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT": false,
+		"iptables-nft -A OUTPUT -p tcp --tcp-flags RST RST -j DROP":                                        true,
 		"iptables-nft -P OUTPUT DROP; iptables-nft -A OUTPUT -m owner --uid-owner 33 -j ACCEPT":            true,
 	} {
 		shell(t, "nft flush ruleset; "+command)
