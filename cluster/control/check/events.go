@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -29,6 +30,8 @@ type events struct {
 	limit     *rate.Limiter
 	files     *fileWatch
 	processes processWatch
+	// writingUntil is when the last write of the file has ended. It lies ahead while the writer has the file open.
+	writingUntil atomic.Pointer[time.Time]
 }
 
 func newEvents(files *fileWatch) *events {
@@ -57,6 +60,16 @@ func (e *events) watchFile(path string) {
 	if e != nil {
 		e.files.add(path, e)
 	}
+}
+
+// wasWritingAt reports whether some program was writing the watched file at a time just past, or has since. The end of that write is an
+// event.
+func (e *events) wasWritingAt(ctx context.Context, at time.Time) bool {
+	if e == nil || !loop.Sleep(ctx, replaceTime/2) { // The kernel reports a change only after making it.
+		return false
+	}
+	until := e.writingUntil.Load()
+	return until != nil && until.After(at)
 }
 
 // watchProcesses makes the end of any of these processes an event, in place of the previous ones.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,6 +15,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/platform"
 	"vipd/cluster/script"
+	"vipd/e2e/need"
 )
 
 // startRarely runs a check whose interval is too long for polling to notice anything, and returns how to wait for a status.
@@ -52,6 +54,42 @@ func TestChangeOfAFileRunsItsCheck(t *testing.T) {
 			t.Fatal(err)
 		}
 		awaitStatus("the file is "+step.what, func(s Status) bool { return s.Value == step.want })
+	}
+}
+
+// That is how `command > file` looks while the command runs.
+func TestFileThatIsBeingWrittenKeepsItsNumber(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "flag")
+	need.OK(t, os.WriteFile(path, []byte("1"), 0o600))
+	e := newEvents(&fileWatch{})
+	defer e.close()
+	run := fileRunner(path, e)
+	expect := func(when string, want int) {
+		t.Helper()
+		if got := run(t.Context()); got.Value != want {
+			t.Errorf("%s, %s; want %d", when, got.Text, want)
+		}
+	}
+	expect("at first", 1)
+	f, err := os.Create(path)
+	need.OK(t, err)
+	expect("while it is open", 1)
+	need.OK(t, f.Close())
+	<-e.arrived
+	expect("after it was left empty", 0)
+}
+
+func TestFallAndRiseApplyToTheNumberInAFile(t *testing.T) {
+	now := time.Now()
+	d := newDebouncer(state.Check{File: "/flag", Interval: time.Second, Fall: 2, Rise: 3}, now)
+	var got []int
+	for _, number := range []int{0, 1, 0, 1, 1, 5, 0, 0, 0} {
+		now = now.Add(time.Second)
+		d.add(now, outcome{OK: true, Value: number, Began: now, Slot: now})
+		got = append(got, d.Value)
+	}
+	if want := []int{0, 0, 0, 0, 1, 5, 5, 5, 0}; !slices.Equal(got, want) {
+		t.Errorf("the values are %v, want %v", got, want)
 	}
 }
 

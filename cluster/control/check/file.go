@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -17,20 +17,29 @@ import (
 )
 
 // fileRunner reads the number in a file, like keepalived's track_file: a missing file and an empty one count as 0. Any other file
-// without a number counts as 0 too, but the result says that the check is broken.
+// without a number counts as 0 too, but the result says that the check is broken. A file that is empty because it is being rewritten
+// keeps its result.
 func fileRunner(path string, e *events) runFunc {
-	return func(context.Context) outcome {
+	var last outcome
+	return func(ctx context.Context) outcome {
 		e.watchFile(path)
-		n, err := numberIn(path)
-		switch {
+		readAt := time.Now()
+		switch n, err := numberIn(path); {
+		case errors.Is(err, errEmpty) && last.OK && e.wasWritingAt(ctx, readAt):
+		case errors.Is(err, errEmpty):
+			last = outcome{OK: true, Text: "the file is empty, which counts as 0"}
 		case errors.Is(err, fs.ErrNotExist):
-			return outcome{OK: true, Text: "the file does not exist, which counts as 0"}
+			last = outcome{OK: true, Text: "the file does not exist, which counts as 0"}
 		case err != nil:
-			return outcome{OK: true, IsBroken: true, Text: script.OneLine(err.Error() + ", which counts as 0")}
+			last = outcome{OK: true, IsBroken: true, Text: script.OneLine(err.Error() + ", which counts as 0")}
+		default:
+			last = outcome{OK: true, Value: n, Text: fmt.Sprintf("the file contains %d", n)}
 		}
-		return outcome{OK: true, Value: n, Text: fmt.Sprintf("the file contains %d", n)}
+		return last
 	}
 }
+
+var errEmpty = errors.New("the file is empty")
 
 // maxNumber clamps the number in a file, so that multiplying it by a weight cannot overflow. It is far beyond the range
 // of priorities.
@@ -51,7 +60,10 @@ func numberIn(path string) (int, error) {
 		return 0, err
 	}
 	text, _, _ := strings.Cut(strings.TrimSpace(string(data)), "\n")
-	n, err := strconv.Atoi(cmp.Or(strings.TrimSpace(text), "0")) // A file is empty for a moment while it is rewritten.
+	if text == "" {
+		return 0, errEmpty
+	}
+	n, err := strconv.Atoi(strings.TrimSpace(text))
 	if err != nil {
 		// Never quote the file: the daemon can read secrets, and check results reach logs and every member.
 		return 0, errors.New("its first line is not a number")

@@ -20,6 +20,9 @@ const (
 	replaceTime = 10 * time.Millisecond
 )
 
+// maxWriteTime is how long a file counts as being written after a change, if its writer does not close it.
+const maxWriteTime = time.Minute
+
 // fileWatch is the one inotify instance of all file checks, because a user may have only 128. The zero value is ready to use, and
 // it is safe for concurrent use.
 type fileWatch struct {
@@ -44,7 +47,7 @@ func (w *fileWatch) add(path string, e *events) {
 	// These calls hang with the file system, so the other checks must not wait for them.
 	entry, target := watchedName{name: filepath.Base(path)}, watchedName{}
 	entry.descriptor, _ = unix.InotifyAddWatch(fd, filepath.Dir(path), fileChanges)
-	target.descriptor, _ = unix.InotifyAddWatch(fd, path, fileChanges)
+	target.descriptor, _ = unix.InotifyAddWatch(fd, path, fileChanges|unix.IN_MODIFY)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before := w.watched[e]
@@ -123,7 +126,10 @@ func (w *fileWatch) notify(changed watchedName, mask uint32) {
 	for e, names := range w.watched {
 		switch {
 		case !slices.Contains(names[:], changed):
+		case mask&unix.IN_MODIFY != 0:
+			e.writingUntil.Store(new(time.Now().Add(maxWriteTime)))
 		case mask&newContent != 0:
+			e.writingUntil.Store(new(time.Now()))
 			e.notify()
 		default:
 			time.AfterFunc(replaceTime, e.notify)

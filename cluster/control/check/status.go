@@ -69,7 +69,7 @@ func failed(err error) outcome { return outcome{Text: script.OneLine(err.Error()
 
 // debouncer turns outcomes into a Status by keepalived's rules: the first outcome takes effect at once, and after that
 // the state changes only after rise successes or fall failures in a row. Events cause further runs, so at most one outcome per
-// interval counts towards those.
+// interval counts towards those. The number in a file leaves 0 after fall outcomes, and returns to it after rise.
 type debouncer struct {
 	Status
 	rise, fall int
@@ -105,7 +105,6 @@ func (d *debouncer) wouldFail(o outcome) bool {
 // every run.
 func (d *debouncer) add(now time.Time, o outcome) bool {
 	before := d.Status
-	d.Value = o.Value
 	d.Text = o.Text
 	d.IsBroken = o.IsBroken
 	d.Reaches = o.Reaches
@@ -115,6 +114,8 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 	case o.OK && d.AsClient && !d.hasPassed:
 		observed = OK
 		threshold = 1 // The holder's first success counts at once too.
+	case o.Value != 0 && d.State == OK:
+		observed = OK
 	case o.OK:
 		observed = OK
 		threshold = d.rise
@@ -128,12 +129,12 @@ func (d *debouncer) add(now time.Time, o outcome) bool {
 		d.streak++
 		d.countedAt = o.Slot
 	}
-	switch {
-	case observed == d.State:
-		d.streak = 0
-	case !d.hasRun || d.streak >= threshold:
-		d.State = observed
-		d.Since = now
+	isUnchanged := observed == d.State && (o.Value == 0) == (d.Value == 0)
+	if isUnchanged || !d.hasRun || d.streak >= threshold {
+		if observed != d.State {
+			d.State, d.Since = observed, now
+		}
+		d.Value = o.Value
 		d.streak = 0
 	}
 	if o.OK && d.State == OK {
