@@ -17,12 +17,24 @@ const (
 
 // arrivals counts the hellos that a port has received in each of the last beats.
 type arrivals struct {
-	beats    int              // how many beats are on record
-	bySender map[string][]int // has a count for each beat, the oldest first, and only the senders of some hello
+	beats    int               // how many beats are on record
+	bySender map[string][]int  // has a count for each beat, the oldest first, and only the senders of some hello
+	daemons  map[string]daemon // of those senders
+}
+
+// daemon is the process that sends a peer's hellos.
+type daemon struct {
+	incarnation string
+	// predecessorsBeats is how many of the beats on record are from before its start, if it has replaced another daemon.
+	predecessorsBeats int
+}
+
+func newArrivals() arrivals {
+	return arrivals{bySender: map[string][]int{}, daemons: map[string]daemon{}}
 }
 
 // record adds a beat with the hellos of the given senders.
-func (a *arrivals) record(senders []string) {
+func (a *arrivals) record(senders []string, incarnationOf func(sender string) string) {
 	for _, sender := range senders {
 		if a.bySender[sender] == nil {
 			a.bySender[sender] = make([]int, a.beats)
@@ -36,6 +48,14 @@ func (a *arrivals) record(senders []string) {
 		a.bySender[sender][a.beats-1]++
 	}
 	maps.DeleteFunc(a.bySender, func(_ string, counts []int) bool { return sum(counts) == 0 })
+	maps.DeleteFunc(a.daemons, func(sender string, _ daemon) bool { return a.bySender[sender] == nil })
+	for sender := range a.bySender {
+		d, current := a.daemons[sender], incarnationOf(sender)
+		if d.incarnation != current && d.incarnation != "" {
+			d.predecessorsBeats = lossWindows * lossWindow
+		}
+		a.daemons[sender] = daemon{current, max(d.predecessorsBeats-1, 0)}
+	}
 }
 
 // count returns how many hellos of a sender have arrived in the last beats.
@@ -65,11 +85,12 @@ func (a *arrivals) lossy(peers []string, beats int) map[string]bool {
 	return lossy
 }
 
-// losesFrames reports whether the links to all peers that are heard at all are bad. The fault may then be this port's own.
+// losesFrames reports whether the links to all peers that are heard at all are bad. The fault may then be this port's own. The
+// hellos that are missing before a restart were never sent.
 func (a *arrivals) losesFrames() bool {
-	for _, counts := range a.bySender {
+	for sender, counts := range a.bySender {
 		badWindows := 0
-		for window := range slices.Chunk(counts, lossWindow) {
+		for window := range slices.Chunk(counts[min(a.daemons[sender].predecessorsBeats, len(counts)):], lossWindow) {
 			if arrived := sum(window); arrived > 0 && arrived <= len(window)-minLoss {
 				badWindows++
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/control/health"
 	"vipd/cluster/core/state"
 	"vipd/cluster/platform"
 )
@@ -44,7 +45,7 @@ type port struct {
 func newPort(iface string, socket platform.HelloSocket, now time.Time) *port {
 	return &port{
 		iface: iface, socket: socket, workedAt: now,
-		lastHello: map[string]time.Time{}, arrivals: arrivals{bySender: map[string][]int{}}, noted: map[string]string{},
+		lastHello: map[string]time.Time{}, arrivals: newArrivals(), noted: map[string]string{},
 	}
 }
 
@@ -88,8 +89,8 @@ func (p *port) beginTie(now time.Time, purpose purpose) {
 }
 
 // recordArrivals ends the interval between two beats.
-func (p *port) recordArrivals() {
-	p.arrivals.record(p.sinceBeat)
+func (p *port) recordArrivals(cluster health.Cluster) {
+	p.arrivals.record(p.sinceBeat, func(peer string) string { return cluster.Report(peer).Incarnation })
 	p.sinceBeat = nil
 	p.isUnsteady = p.isolated || (p.isUnsteady && slices.Contains(slices.Collect(maps.Values(p.lossy(p.peers))), true))
 }

@@ -338,7 +338,7 @@ func (s *Segment) receiveHellos(now time.Time, cluster health.Cluster, p *port, 
 	}
 	p.sinceBeat = append(p.sinceBeat, senders...)
 	if isBeat {
-		p.recordArrivals()
+		p.recordArrivals(cluster)
 		carriesRenewals := !needsFrames(cluster, s.opts.Listen, p.iface)
 		p.weighCable(cluster.LosesFramesAlone(p.iface, p.peers) || (len(p.peers) < 2 && carriesRenewals && s.opts.LosesRenewals()))
 	}

@@ -3,6 +3,8 @@ package world
 import (
 	"testing"
 	"time"
+
+	"vipd/cluster/condition"
 )
 
 // Two hosts cannot tell whose cable is bad, but only one of them also loses the witness's renewals.
@@ -23,4 +25,19 @@ func TestWitnessTellsWhoseCableIsBad(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The hellos of a daemon that is not running are not lost frames.
+func TestRestartsOfAPeerAreNoBadCable(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		enableProbes(w)
+		a, b := w.Host("a"), w.Host("b")
+		for range 6 {
+			w.failFor(1500*time.Millisecond, kill, a)
+			w.Sleep(3 * time.Second)
+			if status := w.statusAt(b); status.Conditions.Has(condition.FramesLost, "b") {
+				w.Fail("b says %q", status.Conditions)
+			}
+		}
+	})
 }
