@@ -1,5 +1,5 @@
-// Package connections lists, tickles and aborts the TCP connections of virtual IP addresses, and deletes the conntrack entries of
-// their UDP streams.
+// Package connections lists, tickles and aborts the TCP connections of virtual IP addresses, and deletes the conntrack entries and
+// cached routes that would keep their other traffic from following a move.
 //
 // A client that waits for data does not notice that its server has gone. The new holder cannot simply send it an RST,
 // because a valid RST needs a sequence number that only the two ends knew. It sends a tickle instead: a segment with a

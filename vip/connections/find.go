@@ -54,11 +54,9 @@ func findZones(ctx context.Context, lists map[netip.Addr]List) error {
 	var elsewhere []netip.Addr
 	pace := pacer{perBurst: requestsPerBurst}
 	for ip, list := range lists {
-		for port, peer := range list.All() {
-			if list.Translated == 0 && conntrack.execute(lookupRequest(netip.AddrPortFrom(ip, port), peer)) != nil {
-				elsewhere = append(elsewhere, ip)
-			}
-			break
+		port, peer := parseRecord(list.Records[:list.recordSize()])
+		if list.Translated == 0 && conntrack.execute(lookupRequest(netip.AddrPortFrom(ip, port), peer)) != nil {
+			elsewhere = append(elsewhere, ip)
 		}
 		if err := pace.step(ctx); err != nil {
 			return err

@@ -41,12 +41,16 @@ func (l *List) Add(localPort uint16, peer netip.AddrPort) {
 func (l List) All() iter.Seq2[uint16, netip.AddrPort] {
 	return func(yield func(uint16, netip.AddrPort) bool) {
 		for record := range slices.Chunk(l.Records, l.recordSize()) {
-			peer, _ := netip.AddrFromSlice(record[portsSize:])
-			if !yield(binary.BigEndian.Uint16(record), netip.AddrPortFrom(peer, binary.BigEndian.Uint16(record[2:]))) {
+			if !yield(parseRecord(record)) {
 				return
 			}
 		}
 	}
+}
+
+func parseRecord(record []byte) (localPort uint16, peer netip.AddrPort) {
+	ip, _ := netip.AddrFromSlice(record[portsSize:])
+	return binary.BigEndian.Uint16(record), netip.AddrPortFrom(ip, binary.BigEndian.Uint16(record[2:]))
 }
 
 // Split returns the list in parts of at most n connections. An empty list has one empty part.

@@ -28,10 +28,13 @@ func routeToArrivals(ctx context.Context, stale map[netip.Addr]Stale) error {
 		return nil
 	}
 	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_V6) // An interrupted listing still has most of them.
+	// All addresses may leave again meanwhile, so they share one timeout.
+	waitCtx, cancel := context.WithTimeout(ctx, localRouteTimeout)
+	defer cancel()
 	pace := pacer{perBurst: routesPerBurst}
 	for _, a := range addresses {
 		ip, _ := netip.AddrFromSlice(a.IP)
-		if !hasArrived(ip) || awaitLocalRoute(ctx, ip, a.LinkIndex) != nil { // The address may have left again.
+		if !hasArrived(ip) || awaitLocalRoute(waitCtx, ip, a.LinkIndex) != nil {
 			continue
 		}
 		if err := invalidateRoutesTo(ip, a.LinkIndex); err != nil {
@@ -68,9 +71,9 @@ func awaitLocalRoute(ctx context.Context, local netip.Addr, linkIndex int) error
 	return fmt.Errorf("the kernel has no local route for %s", local)
 }
 
-// invalidateRoutesTo makes the sockets that are connected to an IPv6 address look up their route again. Linux does that by itself only
-// after duplicate address detection, but also when the table gets a more specific route. So this adds one and deletes it again. The route
-// is a throw route, which routing daemons ignore, and it expires at once in case this process dies in between.
+// invalidateRoutesTo makes the sockets that are connected to an IPv6 address look up their route again. A new address has that effect
+// only after duplicate address detection. A more specific route always has it, so this adds one and deletes it again. It is a throw
+// route, which BIRD and FRR ignore, and it expires at once in case this process dies in between.
 func invalidateRoutesTo(ip netip.Addr, linkIndex int) error {
 	link, err := netlink.LinkByIndex(linkIndex)
 	if err != nil {
