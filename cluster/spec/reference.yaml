@@ -258,6 +258,7 @@ checks:
 - {name: router, arp: {address: 192.0.2.1, interface: eth0}}
 # Multiplies the number in the file by the weight (default 1), and adds the result to the node's
 # priority. If the result is -254 or less, the node cannot hold the group. With weight 0, any number
-# other than 0 has that effect. A missing file counts as 0. So does one that is unreadable or has no
-# number, but status warns of that.
+# other than 0 has that effect. A missing or empty file counts as 0, but not while it is being written.
+# One that is unreadable or has no number counts as 0 too, and status warns of that. fall delays a
+# change from 0, and rise one back to 0.
 - {name: maintenance, file: /run/maintenance}

@@ -62,8 +62,8 @@ func (e *events) watchFile(path string) {
 	}
 }
 
-// wasWritingAt reports whether some program was writing the watched file at a time just past, or has since. The end of that write is an
-// event.
+// wasWritingAt reports whether some program has been writing the watched file at or after a recent time. If so, the check runs again
+// when that program closes the file.
 func (e *events) wasWritingAt(ctx context.Context, at time.Time) bool {
 	if e == nil || !loop.Sleep(ctx, replaceTime/2) { // The kernel reports a change only after making it.
 		return false

@@ -45,9 +45,7 @@ func TestChangeOfAFileRunsItsCheck(t *testing.T) {
 		{"rewritten", func() error { return write(path, "2") }, 2},
 		{"replaced", func() error { return errors.Join(write(path+".new", "3"), os.Rename(path+".new", path)) }, 3},
 		{"deleted", func() error { return os.Remove(path) }, 0},
-		{"a link", func() error {
-			return errors.Join(write(elsewhere, "4"), os.Symlink(elsewhere, path+".new"), os.Rename(path+".new", path))
-		}, 4},
+		{"a link", func() error { return errors.Join(write(elsewhere, "4"), os.Symlink(elsewhere, path)) }, 4},
 		{"rewritten behind the link", func() error { return write(elsewhere, "5") }, 5},
 	} {
 		if err := step.change(); err != nil {

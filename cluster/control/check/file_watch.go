@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file is empty or missing for a moment while it is rewritten or replaced. So IN_MODIFY is no event, and a removal is one only after
-// replaceTime. Package fsnotify cannot wait for IN_CLOSE_WRITE.
+// A file is empty or missing for a moment while it is rewritten or replaced. So IN_MODIFY is no event, and a removal or creation is one
+// only after replaceTime. Package fsnotify cannot wait for IN_CLOSE_WRITE.
 const (
 	newContent  = unix.IN_CLOSE_WRITE | unix.IN_MOVED_TO
-	fileChanges = newContent | unix.IN_MOVED_FROM | unix.IN_DELETE | unix.IN_DELETE_SELF | unix.IN_ATTRIB
+	fileChanges = newContent | unix.IN_CREATE | unix.IN_MOVED_FROM | unix.IN_DELETE | unix.IN_DELETE_SELF | unix.IN_ATTRIB
 	replaceTime = 10 * time.Millisecond
 )
 
