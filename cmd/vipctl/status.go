@@ -263,12 +263,13 @@ func (v statusView) group(g api.GroupStatus) row {
 			since = g.Since.Format(time.RFC3339)
 		}
 	}
+	reason := g.Reason
+	if g.Holder != "" && g.Holder != g.Assigned { // The log does not say yet since when, or why, that node has the group.
+		since, reason = "-", ""
+	}
 	r := row{
-		cells: []string{
-			g.Name, string(g.State), orDash(g.Holder), list(next, 0), since, list(g.Addresses, v.limit()),
-			orDash(g.Reason),
-		},
-		bad: !g.State.Up(),
+		cells: []string{g.Name, string(g.State), orDash(g.Holder), list(next, 0), since, list(g.Addresses, v.limit()), orDash(reason)},
+		bad:   !g.State.Up(),
 	}
 	if g.Assigned != "" && g.Assigned != g.Holder {
 		r.notes = append(r.notes, "last assigned to "+g.Assigned)
