@@ -68,15 +68,12 @@ func readOwnHooks(r *reader, tables []*table, p patterns) (found lines, err erro
 
 // readOwnShape returns the shape of tables whose hooks this process has just written. It reads the fixed part only if that is nil.
 func readOwnShape(r *reader, tables []*table, p patterns, fixed lines) (shape, error) {
-	if fixed == nil {
-		whole, err := readShape(r, tables)
-		if err != nil {
-			return shape{}, err
-		}
-		fixed = whole.fixed
-	}
 	hookRules, err := readOwnHooks(r, tables, p)
-	return shape{hookRules: hookRules, fixed: fixed}, err
+	if err != nil || fixed != nil {
+		return shape{hookRules: hookRules, fixed: fixed}, err
+	}
+	whole, err := readShape(r, tables)
+	return whole, cmp.Or(err, whole.hookRules.check(hookRules))
 }
 
 // sampleShape returns the shape that this version's tables have on this kernel. It creates a pair of tables that guard
