@@ -185,7 +185,7 @@ func deleteFlows(ctx context.Context, requests []*nl.NetlinkRequest) (count int,
 // lookupRequest fails unless the default zone has an entry for the TCP segments from one end to another.
 func lookupRequest(from, to netip.AddrPort) *nl.NetlinkRequest {
 	request := conntrackRequest(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_ACK, from.Addr()) // Nothing else ends the reply.
-	request.AddData(tcpTuple(nl.CTA_TUPLE_ORIG, from, to)) // The kernel searches both directions.
+	request.AddData(tcpTuple(nl.CTA_TUPLE_ORIG, from, to))                         // The kernel searches both directions.
 	return request
 }
 
