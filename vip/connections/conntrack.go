@@ -184,8 +184,9 @@ func deleteFlows(ctx context.Context, requests []*nl.NetlinkRequest) (count int,
 
 // lookupRequest fails unless the default zone has an entry for the TCP segments from one end to another.
 func lookupRequest(from, to netip.AddrPort) *nl.NetlinkRequest {
-	request := conntrackRequest(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_ACK, from.Addr()) // Nothing else ends the reply.
-	request.AddData(tcpTuple(nl.CTA_TUPLE_ORIG, from, to))                         // The kernel searches both directions.
+	// Without the acknowledgement, the netlink library would wait forever for further parts of the reply.
+	request := conntrackRequest(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_ACK, from.Addr())
+	request.AddData(tcpTuple(nl.CTA_TUPLE_ORIG, from, to)) // The kernel searches both directions.
 	return request
 }
 

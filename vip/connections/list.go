@@ -15,7 +15,7 @@ type List struct {
 	// Translated is the number of connections, at the end of the list, whose destination the host translates. Their server may be
 	// another machine, on which they can survive.
 	Translated int `json:"translated,omitempty"`
-	// Zone is the conntrack zone of the connections. If they are in several, it is one of those.
+	// Zone is the conntrack zone of the connections. If they are spread over several zones, the list records only one.
 	Zone uint16 `json:"zone,omitempty"`
 }
 

@@ -20,8 +20,8 @@ const (
 	routesPerBurst    = 5
 )
 
-// routeToArrivals returns when this host delivers the packets for the IPv6 addresses that it has just got. Until then, a NAT rule for
-// local addresses would not match, and the host's own sockets would keep sending to the previous holder. IPv4 needs no help.
+// routeToArrivals waits until the kernel treats the newly added IPv6 addresses as local, so that NAT rules for local addresses match.
+// It then invalidates the cached routes by which the host's own sockets would keep sending to the previous holder. IPv4 needs neither.
 func routeToArrivals(ctx context.Context, stale map[netip.Addr]Stale) error {
 	hasArrived := func(ip netip.Addr) bool { return ip.Is6() && stale[ip] != AllStreams }
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(stale)), hasArrived) {

@@ -47,6 +47,9 @@ func TestChangeOfAFileRunsItsCheck(t *testing.T) {
 		{"deleted", func() error { return os.Remove(path) }, 0},
 		{"a link", func() error { return errors.Join(write(elsewhere, "4"), os.Symlink(elsewhere, path)) }, 4},
 		{"rewritten behind the link", func() error { return write(elsewhere, "5") }, 5},
+		{"replaced by a link", func() error {
+			return errors.Join(write(elsewhere+"2", "6"), os.Symlink(elsewhere+"2", path+".new"), os.Rename(path+".new", path))
+		}, 6},
 	} {
 		if err := step.change(); err != nil {
 			t.Fatal(err)

@@ -69,7 +69,7 @@ func failed(err error) outcome { return outcome{Text: script.OneLine(err.Error()
 
 // debouncer turns outcomes into a Status by keepalived's rules: the first outcome takes effect at once, and after that
 // the state changes only after rise successes or fall failures in a row. Events cause further runs, so at most one outcome per
-// interval counts towards those. The number in a file leaves 0 after fall outcomes, and returns to it after rise.
+// interval counts towards those. For a file check, fall also delays a change of the value from 0, and rise one back to 0.
 type debouncer struct {
 	Status
 	rise, fall int

@@ -25,7 +25,7 @@ type arrivals struct {
 // daemon is the process that sends a peer's hellos.
 type daemon struct {
 	incarnation string
-	// predecessorsBeats is how many of the beats on record are from before its start, if it has replaced another daemon.
+	// predecessorsBeats counts the oldest beats on record, which passed before this daemon replaced an earlier one.
 	predecessorsBeats int
 }
 
@@ -85,8 +85,8 @@ func (a *arrivals) lossy(peers []string, beats int) map[string]bool {
 	return lossy
 }
 
-// losesFrames reports whether the links to all peers that are heard at all are bad. The fault may then be this port's own. The
-// hellos that are missing before a restart were never sent.
+// losesFrames reports whether the links to all peers that are heard at all are bad. The fault may then be this port's own.
+// It ignores the time before a peer's last restart, because a daemon that is down sends no hellos.
 func (a *arrivals) losesFrames() bool {
 	for sender, counts := range a.bySender {
 		badWindows := 0

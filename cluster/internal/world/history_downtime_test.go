@@ -29,7 +29,7 @@ func TestHistoryIncludesTimeWithoutProber(t *testing.T) {
 	})
 }
 
-// The standby cannot see the holder serve, but the witness can, so that time is no outage.
+// The holder keeps serving while its path to the standby is cut, so the next move must not count that minute as downtime.
 func TestHistoryExcludesTimeBehindCutPath(t *testing.T) {
 	for name, leave := range map[string]func(w *World, holder, standby *Host){
 		"move":       func(w *World, _, standby *Host) { w.Move("g1", standby) },

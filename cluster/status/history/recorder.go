@@ -239,7 +239,7 @@ func (r *Recorder) describe(cluster health.Cluster, ended outage) state.GroupAct
 // downtime returns an upper bound on the length of an outage, or zero if none is known. t is the takeover that ended
 // it, or zero.
 func downtime(view *state.State, ended outage, t serving.Takeover) time.Duration {
-	// A paused machine's clock has stood still.
+	// The length is unknown if this node did not see the outage begin, or if its clock stood still while its machine was paused.
 	if ended.after.holder == "" || ended.after.outlastedSight || t.After.Why.Cause == state.VMPaused {
 		return 0
 	}

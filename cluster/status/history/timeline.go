@@ -23,7 +23,7 @@ type period struct {
 	from, until    uptime.Instant
 	isOrderly      bool // the holder handed the group over, and nothing had failed
 	hadClients     bool // a service check has passed from another host
-	outlastedSight bool // the holder went on where this node could not see it, so until may be far too early
+	outlastedSight bool // the path to the holder was cut, so the period may have ended much later than until
 }
 
 // outage is the time from the end of a period until this node served the group's clients.

@@ -44,7 +44,9 @@ func TestShellSyntaxIsReportedAnywhere(t *testing.T) {
 	for _, command := range []string{"A=1 /bin/true", "! /bin/false", "exit 0", "[[ -d /run ]]", "command -v sh", "~/check"} {
 		expect(t, importText(t, checking(command)), warning)
 	}
-	for _, rest := range []string{"-c 'a|b'", "http://localhost/*?a=1&b=2", "http://[::1]/~a#b", "-w %{http_code}", "'*.pid'"} {
+	for _, rest := range []string{
+		"-c 'a|b'", "http://localhost/?a=1&b=2", "http://localhost/*", "http://[::1]/~a#b", "-w %{http_code}", "'*.pid'",
+	} {
 		expect(t, importText(t, checking("/bin/chk "+rest)), "!"+warning)
 	}
 }
